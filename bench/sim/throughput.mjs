@@ -1,5 +1,5 @@
 /**
- * How fast the simulation is, and what it keeps in memory: five nodes, 200 operations a second, every fault there is.
+ * How fast the simulation is, and what it keeps in memory: five nodes, 200 operations a second, eleven kinds of faults.
  *
  *   npm run build && node bench/sim/throughput.mjs
  *
@@ -17,9 +17,9 @@ import { completeOptions } from '../../dist/controller/options.js';
 import { executeRun } from '../../dist/controller/run.js';
 import { createSimulation } from '../../dist/controller/simulation.js';
 import { HistoryWriter } from '../../dist/history/writer.js';
-import { nemesisKinds } from '../../dist/nemesis/spec.js';
 
-const nemeses = nemesisKinds.map(({ name }) => name);
+// The list is fixed, so that figures of different commits can be compared.
+const nemeses = 'partition pause kill power network disk clock membership transfer upgrade restart'.split(' ');
 
 async function simulate(seed, minutes) {
   const options = completeOptions({ backend: 'sim', nemeses, rate: 200, timeLimitMs: minutes * 60_000 }, seed);
@@ -46,7 +46,7 @@ async function simulate(seed, minutes) {
   await cluster.drive(ended);
   const realS = (performance.now() - startedMs) / 1000;
   const { user, system } = process.cpuUsage(usedBefore);
-  const eventUs = (user + system) / cluster.clock.eventCount;
+  const eventUs = (user + system) / cluster.clock.eventCount();
   const invocations = run.writer.operations.filter(({ type }) => type === 'invoke').length;
   return { ...run, cluster, invocations, eventUs, realS, simulatedS: cluster.clock.nowNs() / 1e9 };
 }
@@ -72,7 +72,7 @@ async function printSpeed() {
   print(`bare event queue: ${Math.round(bare)} events/s`);
   for (let seed = 1; seed <= 5; seed++) {
     const { cluster, invocations, eventUs, realS, simulatedS } = await simulate(seed, 1);
-    const rate = cluster.clock.eventCount / realS;
+    const rate = cluster.clock.eventCount() / realS;
     print(
       `seed ${seed}: ${simulatedS.toFixed(0)} s in ${realS.toFixed(2)} s = ${(simulatedS / realS).toFixed(1)} times real time, ` +
         `${invocations} operations, ${eventUs.toFixed(1)} µs of the processor an event, ` +

@@ -139,7 +139,9 @@ export class ByteReader {
     const at = this.#take(8);
     const high = u32At(this.#source, at + 4);
     if (high > u53HighMax) throw malformed(`an integer beyond 2^53 at byte ${at}`);
-    return high * u32Range + u32At(this.#source, at);
+    const low = u32At(this.#source, at);
+    // Arithmetic with `u32Range` yields a floating-point value. V8 would then allocate every term and index that is derived from it on the heap.
+    return high === 0 ? low : high * u32Range + low;
   }
 
   /** Reads a length (u32), then that many bytes. Returns a view, so the source must not change afterwards. */

@@ -124,7 +124,7 @@ export async function simulateUnjudged(
       operations: (writer as HistoryWriter | null)?.operations ?? [],
       historySha256: hash.digest('hex'),
       virtualNs: clock.nowNs(),
-      eventCount: clock.eventCount,
+      eventCount: clock.eventCount(),
       reachedStates: cluster.reachedStates(),
     };
   } finally {

@@ -171,9 +171,10 @@ function protocolConfig(
  * same members.
  */
 function relocated(members: Configuration, told: Configuration): Configuration {
-  return members.map((member) => ({
-    ...member,
-    address: told.find(({ id }) => id === member.id)?.address ?? member.address,
+  return members.map(({ id, address, standing }) => ({
+    id,
+    address: told.find((member) => member.id === id)?.address ?? address,
+    standing,
   }));
 }
 

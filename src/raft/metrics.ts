@@ -1,3 +1,4 @@
+import { lengthOf } from '../base/bytes.ts';
 import type { Connection, ConnectionEvents, Network } from '../base/network.ts';
 import type { DiskWatch } from './disk-watch.ts';
 import { leaderOf, type State } from './protocol/state.ts';
@@ -61,15 +62,14 @@ export class Meter {
   #elections = 0;
   #leaderChanges = 0;
   readonly #messages = { send: 0, receive: 0, drop: 0 };
-  #bytesSent = 0;
-  #bytesReceived = 0;
+  readonly #bytes: ByteCounts = { sent: 0, received: 0 };
 
   /** Wraps the network of the node, to count the bytes of its connections. */
   counted(network: Network): Network {
     return {
       listen: (address, accept, done) =>
-        network.listen(address, (connection) => accept(this.#connection(connection)), done),
-      connect: (address, events) => this.#connection(network.connect(address, this.#events(events))),
+        network.listen(address, (connection) => accept(new CountedConnection(connection, this.#bytes)), done),
+      connect: (address, events) => new CountedConnection(network.connect(address, countedEvents(events, this.#bytes)), this.#bytes),
     };
   }
 
@@ -99,8 +99,8 @@ export class Meter {
       leaderChangesTotal: this.#leaderChanges,
       messagesSentTotal: this.#messages.send,
       messagesReceivedTotal: this.#messages.receive,
-      bytesSentTotal: this.#bytesSent,
-      bytesReceivedTotal: this.#bytesReceived,
+      bytesSentTotal: this.#bytes.sent,
+      bytesReceivedTotal: this.#bytes.received,
       snapshotsTotal: snapshots?.count ?? 0,
       snapshotSeconds: (snapshots?.lastMs ?? 0) / 1000,
       diskWritesTotal: disk.writes,
@@ -108,35 +108,57 @@ export class Meter {
       diskWaitSeconds: disk.waitingMs / 1000,
     };
   }
+}
 
-  #connection(connection: Connection): Connection {
-    return {
-      get peerNames() {
-        return connection.peerNames;
-      },
-      get remoteHost() {
-        return connection.remoteHost;
-      },
-      get bufferedBytes() {
-        return connection.bufferedBytes;
-      },
-      observe: (events) => connection.observe(this.#events(events)),
-      write: (...parts) => {
-        for (const part of parts) this.#bytesSent += part.length;
-        connection.write(...parts);
-      },
-      close: () => connection.close(),
-    };
+interface ByteCounts {
+  sent: number;
+  received: number;
+}
+
+/** A connection that counts its bytes. */
+class CountedConnection implements Connection {
+  readonly #connection: Connection;
+  readonly #bytes: ByteCounts;
+
+  constructor(connection: Connection, bytes: ByteCounts) {
+    this.#connection = connection;
+    this.#bytes = bytes;
   }
 
-  #events(events: ConnectionEvents): ConnectionEvents {
-    return {
-      ...events,
-      received: (bytes) => {
-        this.#bytesReceived += bytes.length;
-        events.received(bytes);
-      },
-      closed: (error) => events.closed(error),
-    };
+  get peerNames(): Connection['peerNames'] {
+    return this.#connection.peerNames;
   }
+
+  get remoteHost(): Connection['remoteHost'] {
+    return this.#connection.remoteHost;
+  }
+
+  get bufferedBytes(): number {
+    return this.#connection.bufferedBytes;
+  }
+
+  observe(events: ConnectionEvents): void {
+    this.#connection.observe(countedEvents(events, this.#bytes));
+  }
+
+  write(...parts: readonly Uint8Array[]): void {
+    this.#bytes.sent += lengthOf(parts);
+    this.#connection.write(...parts);
+  }
+
+  close(): void {
+    this.#connection.close();
+  }
+}
+
+function countedEvents(events: ConnectionEvents, bytes: ByteCounts): ConnectionEvents {
+  return {
+    lookingUp: (isUnderWay) => events.lookingUp?.(isUnderWay),
+    opened: () => events.opened(),
+    received: (piece) => {
+      bytes.received += piece.length;
+      events.received(piece);
+    },
+    closed: (error) => events.closed(error),
+  };
 }

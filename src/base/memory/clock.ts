@@ -38,7 +38,7 @@ export interface VirtualClock extends Clock {
    */
   hold(): () => void;
   /** The number of events that have happened. */
-  readonly eventCount: number;
+  eventCount(): number;
 }
 
 /**
@@ -189,9 +189,7 @@ export function virtualClock(): VirtualClock {
         if (holds === 0) goOn?.();
       };
     },
-    get eventCount() {
-      return eventCount;
-    },
+    eventCount: () => eventCount,
   };
 }
 

@@ -59,24 +59,16 @@ export function hasQuorum(configuration: Configuration, agrees: (id: NodeId) => 
  * old voters and one of the new voters.
  */
 export function heldByQuorum(configuration: Configuration, numberOf: (id: NodeId) => number): number {
-  let held = Number.POSITIVE_INFINITY;
-  for (const voters of votingSets(configuration)) {
-    const numbers = voters.map(numberOf).sort((a, b) => b - a);
-    held = Math.min(held, numbers[Math.floor(voters.length / 2)] ?? 0);
-  }
-  return held;
+  const byNewVoters = heldByMajority(configuration, ['voter', 'incoming'], numberOf);
+  if (!isJoint(configuration)) return byNewVoters;
+  return Math.min(byNewVoters, heldByMajority(configuration, ['voter', 'outgoing', 'demoted'], numberOf));
 }
 
-/**
- * The groups of voters that must each give a majority. There is one group, or two during a joint configuration: the new voters, and then the old
- * ones.
- */
-function votingSets(configuration: Configuration): readonly (readonly NodeId[])[] {
-  const votersAs = (standings: readonly Standing[]) =>
-    configuration.filter(({ standing }) => standings.includes(standing)).map(({ id }) => id);
-  const sets = [votersAs(['voter', 'incoming'])];
-  if (isJoint(configuration)) sets.push(votersAs(['voter', 'outgoing', 'demoted']));
-  return sets;
+/** The highest number that a majority of the members with these standings has reached; 0 if there are no such members. */
+function heldByMajority(members: Configuration, standings: readonly Standing[], numberOf: (id: NodeId) => number): number {
+  const numbers: number[] = [];
+  for (const { id, standing } of members) if (standings.includes(standing)) numbers.push(numberOf(id));
+  return numbers.sort((a, b) => b - a)[numbers.length >> 1] ?? 0;
 }
 
 /** The joint configuration between the current and the future one. If the voters do not change, it is the future one. */
