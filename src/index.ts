@@ -1,4 +1,4 @@
-/** The package `raft-chaos`: functions that define your own systems, workloads and nemeses, and that run tests with them. */
+/** The `raft-chaos` package: functions for defining your own systems, workloads and nemeses, and for running tests with them. */
 export {
   type Config,
   defineConfig,

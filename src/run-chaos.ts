@@ -4,30 +4,30 @@ import type { Anomaly, Validity } from './checker/verdict.ts';
 import type { ChaosOptions, ReportedRun } from './run-from-options.ts';
 
 export interface ChaosResult {
-  /** Whether the system kept its promises. `unknown` if that could not be decided. */
+  /** Whether the system kept its promises, or `unknown` if that could not be determined. */
   readonly valid: Validity;
-  /** The verdict in words. */
+  /** A human-readable summary of the verdict. */
   readonly summary: string;
   readonly anomalies: readonly Anomaly[];
-  /** The path of the report, an HTML page. */
+  /** The path to the HTML report. */
   readonly report: string;
-  /** The seed of the run's random choices. Pass it as the option `seed` to repeat the same choices. */
+  /** The seed for the run's random choices. Pass it as the `seed` option to repeat them. */
   readonly seed: number;
   /**
-   * Throws a ChaosError unless the verdict is valid. Its message contains the first anomaly, the faults at that time and the path of the
+   * Throws a ChaosError unless the verdict is valid. The error message includes the first anomaly, the faults active at the time and the path to the
    * report.
    */
   assertValid(): void;
 }
 
 /**
- * Starts a cluster, runs clients while injecting faults, and judges the recorded operations. This is `raft-chaos run` for test runners.
- * Rejects with a ChaosError if the run itself failed and there is no verdict.
+ * Starts a cluster, runs clients while injecting faults, and judges the recorded operations. This is the equivalent of `raft-chaos run` for test
+ * runners. Rejects with a ChaosError if the run itself fails without producing a verdict.
  */
 export async function runChaos(options: ChaosOptions = {}): Promise<ChaosResult> {
   const caller = callerOf(runChaos);
   try {
-    // The harness is loaded only when a run starts, because test files that merely define a system do not need it.
+    // Load the harness lazily, because test files that only define a system do not need it.
     const { runFromOptions } = await import('./run-from-options.ts');
     return resultOf(await runFromOptions(options));
   } catch (thrown) {
@@ -52,7 +52,7 @@ function resultOf(run: ReportedRun): ChaosResult {
   return result;
 }
 
-/** The summary of a failed run, with the anomaly on a line of its own, followed by the faults at that time. */
+/** Returns a failed run's summary with the anomaly on its own line, followed by the faults active at the time. */
 function brokenPromise({ results, operations }: ReportedRun): string[] {
   const { summary, anomalies, faults } = results;
   const anomaly = anomalies.find(({ sentence }) => summary.includes(sentence));
@@ -68,8 +68,8 @@ function brokenPromise({ results, operations }: ReportedRun): string[] {
 }
 
 /**
- * Adapts an error for test runners, which show only its message and the first line of its stack. The message therefore includes the remedy, and the
- * stack starts in the test.
+ * Adapts an error for test runners, which show only the message and the first line of the stack. Appends the remedy to the message and makes the
+ * stack start in the test.
  */
 function forTestRunners(error: ChaosError, caller: string): ChaosError {
   const { message, remedy } = error;

@@ -22,18 +22,15 @@ import { defineWorkload } from './workload/define-workload.ts';
 import type { Workload } from './workload/workload.ts';
 import { addWorkload } from './workload/workloads.ts';
 
-/**
- * The options of `raft-chaos run`, by their long names in camel case, such as `timeLimit: '10s'`. Durations given as numbers are in
- * seconds.
- */
+/** The options of `raft-chaos run`, keyed by their long names in camel case, such as `timeLimit: '10s'`. Numeric durations are in seconds. */
 export interface ChaosOptions extends TextOptions {
-  /** The system to test: a definition, or the path of a module that exports one. By default, this project's own Raft node. */
+  /** The system to test: a definition, or the path to a module that exports one. Defaults to this project's own Raft node. */
   readonly system?: SystemDefinition | string;
   /** The workload: a definition, the path of a module that exports one, or the name of a built-in workload. */
   readonly workload?: Workload | string;
   /** Values for the system's own options. */
   readonly option?: Readonly<Record<string, string | number | boolean>>;
-  /** The directory for the folders of runs. By default `runs`. */
+  /** The directory in which run folders are created. Defaults to `runs`. */
   readonly runsDir?: string;
   /** Receives progress messages about slow steps, such as building an image. */
   readonly say?: (line: string) => void;
@@ -49,12 +46,12 @@ export interface ReportedRun extends StoredRun {
 }
 
 /**
- * The names of all options of `raft-chaos run`. The options of `runChaos` are compared with them at run time, because plain JavaScript programs have
- * no compiler that detects misspelled names.
+ * The names of all `raft-chaos run` options. The options passed to `runChaos` are checked against this list at run time, because plain JavaScript has
+ * no compiler to catch misspelled names.
  */
 const optionNames = addRunOptions(new Command()).options.map((option) => option.attributeName());
 
-/** Makes a run and writes its report. Rejects with a ChaosError if there is no verdict. */
+/** Performs a run and writes its report. Rejects with a ChaosError if there is no verdict. */
 export async function runFromOptions(options: ChaosOptions): Promise<ReportedRun> {
   const { system, workload, option = {}, runsDir = 'runs', say = () => undefined, ...others } = options;
   for (const name of Object.keys(others)) {

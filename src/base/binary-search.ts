@@ -1,6 +1,6 @@
 /**
- * Binary search: the smallest number in [low, high] for which `has` is true. It must be true for `high`, and for all numbers above the
- * result.
+ * Uses binary search to find the smallest integer in [low, high] for which `has` is true. `has` must be true for `high`, and once it is true it must
+ * stay true for all larger integers.
  */
 export function smallest(low: number, high: number, has: (number: number) => boolean): number {
   let [from, to] = [low, high];

@@ -2,16 +2,13 @@ import { AssertionError } from './assert.ts';
 import { ChaosError } from './errors.ts';
 
 /**
- * Writes wire frames and log records. Integers have a fixed width and are little-endian. To write many small texts, reuse one writer with a
- * large capacity: its results share one buffer, and allocating a buffer costs more than writing a frame.
+ * Encodes wire frames and log records. Integers are fixed-width and little-endian. To encode many small messages, reuse one writer with a large
+ * capacity: its results share a buffer, and allocating a buffer costs more than writing a frame.
  */
 export class ByteWriter {
   readonly #capacity: number;
   #buffer: Uint8Array;
-  /**
-   * The positions in `#buffer` at which the current result begins (`#start`) and ends (`#end`). Bytes before `#start` belong to earlier results, and
-   * never change.
-   */
+  /** `#start` and `#end` delimit the current result in `#buffer`. Bytes before `#start` belong to earlier results and never change. */
   #start = 0;
   #end = 0;
 
@@ -20,7 +17,7 @@ export class ByteWriter {
     this.#buffer = new Uint8Array(capacity);
   }
 
-  /** The number of bytes written since the last `finish`. The next byte gets this position in the result. */
+  /** The number of bytes written since the last `finish`, which is also the offset of the next byte in the result. */
   get length(): number {
     return this.#end - this.#start;
   }
@@ -54,19 +51,19 @@ export class ByteWriter {
     return this;
   }
 
-  /** Writes bytes without their length. The reader must know how many there are. */
+  /** Writes bytes without a length prefix. The reader must know the length. */
   raw(bytes: Uint8Array): this {
     const at = this.#claim(bytes.length);
     this.#buffer.set(bytes, at);
     return this;
   }
 
-  /** Writes the length of the bytes (u32), then the bytes. */
+  /** Writes bytes with a u32 length prefix. */
   bytes(bytes: Uint8Array): this {
     return this.u32(bytes.length).raw(bytes);
   }
 
-  /** Writes a text in UTF-8, without its length. Throws `malformed` for a lone surrogate, which UTF-8 cannot express. */
+  /** Writes a string as UTF-8, without a length prefix. Throws `malformed` on a lone surrogate, which UTF-8 cannot encode. */
   text(text: string): this {
     if (!text.isWellFormed()) throw malformed('a string with a lone surrogate has no UTF-8');
     const at = this.#claim(maxUtf8BytesPerUnit * text.length);
@@ -74,7 +71,7 @@ export class ByteWriter {
     return this;
   }
 
-  /** Writes the length of the text in bytes (u32), then the text. */
+  /** Writes a string as UTF-8, prefixed with its byte length (u32). */
   string(text: string): this {
     const position = this.length;
     this.u32(0).text(text);
@@ -82,14 +79,14 @@ export class ByteWriter {
     return this;
   }
 
-  /** Returns the bytes written since the last `finish`. They belong to the caller, and the next byte begins a new result. */
+  /** Returns the bytes written since the last `finish` and starts a new result. The caller owns the returned bytes. */
   finish(): Uint8Array {
     const bytes = this.#buffer.subarray(this.#start, this.#end);
     this.#start = this.#end;
     return bytes;
   }
 
-  /** Reserves `count` bytes and returns their position. This may replace the buffer, so read `#buffer` afterwards. */
+  /** Reserves `count` bytes and returns their offset. This may reallocate the buffer, so read `#buffer` only after the call. */
   #claim(count: number): number {
     if (this.#end + count > this.#buffer.length) this.#renew(count);
     const at = this.#end;
@@ -107,22 +104,22 @@ export class ByteWriter {
 }
 
 /**
- * Reads what a ByteWriter wrote. The bytes are not trusted: a read past the end, an integer out of range or bad UTF-8 throws a ChaosError
- * with the code `malformed`.
+ * Decodes the output of a ByteWriter. The input is untrusted: a read past the end, an out-of-range integer or invalid UTF-8 throws a ChaosError with
+ * code `malformed`.
  */
 export class ByteReader {
   readonly #source: Uint8Array;
   #at: number;
   readonly #end: number;
 
-  /** Reads from `start` to `end - 1`. */
+  /** Creates a reader over the range [start, end) of `source`. */
   constructor(source: Uint8Array, start = 0, end = source.length) {
     this.#source = source;
     this.#at = start;
     this.#end = end;
   }
 
-  /** The number of bytes that are still to be read. */
+  /** The number of unread bytes. */
   get remaining(): number {
     return this.#end - this.#at;
   }
@@ -156,12 +153,12 @@ export class ByteReader {
     return this.#source.subarray(this.#take(this.remaining), this.#end);
   }
 
-  /** Reads the length of a text in bytes (u32), then the text. */
+  /** Reads a UTF-8 string prefixed with its byte length (u32). */
   string(): string {
     return this.text(this.u32());
   }
 
-  /** Reads the next `count` bytes as text, by default all remaining ones. */
+  /** Decodes the next `count` bytes as UTF-8. `count` defaults to all remaining bytes. */
   text(count = this.remaining): string {
     const at = this.#take(count);
     return shortAscii(this.#source, at, at + count) ?? utf8(this.#source, at, at + count);
@@ -187,14 +184,17 @@ const maxUtf8BytesPerUnit = 3;
 const shortTextBytes = 16;
 const asciiMax = 0x7f;
 const utf8Encoder = new TextEncoder();
-// This decoder keeps a byte order mark (`ignoreBOM: true`), so that it returns exactly the text that was written.
+// Preserves a leading byte order mark (`ignoreBOM: true`) so that strings round-trip exactly.
 const utf8Decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 function byteAt(bytes: Uint8Array, at: number): number {
   return bytes[at] as number;
 }
 
-/** Decodes short ASCII text, and returns null for all other text. For a short text, calling TextDecoder costs more than the decoding. */
+/**
+ * Decodes a short ASCII string, or returns null for any other input. For short strings, the overhead of calling TextDecoder exceeds the cost of
+ * decoding.
+ */
 function shortAscii(bytes: Uint8Array, start: number, end: number): string | null {
   if (end - start > shortTextBytes) return null;
   let text = '';
@@ -214,13 +214,13 @@ function utf8(bytes: Uint8Array, start: number, end: number): string {
   }
 }
 
-/** The u32 at position `at`, without a bounds check. */
+/** Reads the u32 at offset `at`, without a bounds check. */
 export function u32At(bytes: Uint8Array, at: number): number {
   const low = byteAt(bytes, at) | (byteAt(bytes, at + 1) << 8) | (byteAt(bytes, at + 2) << 16);
   return (low | (byteAt(bytes, at + 3) << 24)) >>> 0;
 }
 
-/** Overwrites four bytes with the lowest 32 bits of `value`. Used for lengths that are known only after the content is written. */
+/** Overwrites four bytes with the low 32 bits of `value`. Used to fill in a length prefix after the content has been written. */
 export function putU32(bytes: Uint8Array, at: number, value: number): void {
   bytes[at] = value;
   bytes[at + 1] = value >>> 8;
@@ -241,7 +241,7 @@ function checkUnsigned(value: number, max: number): void {
 /** Copies all parts into one new array. */
 export function joined(parts: readonly Uint8Array[]): Uint8Array {
   const [only] = parts;
-  // `only` may be a `Buffer`, whose own method `slice` returns a view instead of a copy.
+  // `only` may be a `Buffer`, whose `slice` method returns a view instead of a copy.
   if (only !== undefined && parts.length === 1) return Uint8Array.prototype.slice.call(only);
   const bytes = new Uint8Array(lengthOf(parts));
   let at = 0;

@@ -5,24 +5,24 @@ export interface Timer {
   cancel(): void;
 }
 
-/** The interface to clocks and timers. All code waits and tells the time through it, so that a simulation can control time. */
+/** Provides the current time and timers. All code uses this interface to wait and to read the time, so a simulation can control time. */
 export interface Clock {
-  /** Monotonic nanoseconds since an arbitrary origin; an integer. */
+  /** Monotonic time in integer nanoseconds since an arbitrary origin. */
   nowNs(): number;
-  /** Wall-clock milliseconds since 1970. It may jump, so use it for labels only, never to measure. */
+  /** Wall-clock time in milliseconds since the Unix epoch. It may jump, so use it only for labels, never to measure durations. */
   wallMs(): number;
   /** Calls `fire` once, `delayMs` milliseconds from now, unless cancelled. */
   setTimer(delayMs: number, fire: () => void): Timer;
   /** Calls `callback` once, after everything that is ready to run now. Used to handle several events as one batch. */
   soon(callback: () => void): void;
   /**
-   * Creates a promise that is settled by a callback of a clock, disk or network. In a simulation, virtual time stands still until the code that
-   * awaits such a promise has continued. This does not work with `new Promise`, so code for simulations must use this function.
+   * Creates a promise to be settled from a clock, disk or network callback. In a simulation, virtual time does not advance until the code awaiting
+   * the promise has resumed. `new Promise` gives no such guarantee, so simulated code must use this method.
    */
   promise<T>(executor: (resolve: (value: T) => void, reject: (reason: unknown) => void) => void): Promise<T>;
 }
 
-/** Monotonic milliseconds since an arbitrary origin, with fractions. */
+/** Monotonic time in fractional milliseconds since an arbitrary origin. */
 export function nowMs(clock: Clock): number {
   return clock.nowNs() / 1e6;
 }
@@ -31,17 +31,14 @@ export function sleep(clock: Clock, delayMs: number): Promise<void> {
   return clock.promise((resolve) => void clock.setTimer(delayMs, () => resolve()));
 }
 
-/**
- * Turns a call that takes a callback into a promise. Meant for start-up and the phases of a run. Frequently executed code uses callbacks, which are
- * faster.
- */
+/** Wraps a callback-style call in a promise. Intended for startup and for the phases of a run; hot paths use callbacks, which are faster. */
 export function promised<T>(clock: Clock, call: (done: Callback<T>) => void): Promise<T> {
   return clock.promise((resolve, reject) => {
     call((outcome) => (outcome.ok ? resolve(outcome.value) : reject(outcome.error)));
   });
 }
 
-/** Rejects if `promise` is not settled after `timeoutMs`. Needed for users' code, which may hang. */
+/** Rejects if `promise` does not settle within `timeoutMs`. Guards against user code that hangs. */
 export function inTime<T>(clock: Clock, timeoutMs: number, promise: Promise<T>): Promise<T> {
   return clock.promise((resolve, reject) => {
     const timer = clock.setTimer(timeoutMs, () => reject(new Error(`no answer within ${timeoutMs} ms`)));
@@ -49,9 +46,9 @@ export function inTime<T>(clock: Clock, timeoutMs: number, promise: Promise<T>):
   });
 }
 
-/** Pauses that another part of the program can end early. */
+/** A sleep that another part of the program can cut short. */
 export interface CancellableSleep {
-  /** Whether `cancel` was called. All current and later pauses then end at once. */
+  /** Whether `cancel` has been called. Once it has, all pending and future sleeps resolve immediately. */
   readonly isCancelled: boolean;
   sleep(durationMs: number): Promise<void>;
   cancel(): void;
@@ -84,8 +81,8 @@ export function cancellableSleep(clock: Clock): CancellableSleep {
 }
 
 /**
- * Converts a delay from whole nanoseconds to milliseconds, for `setTimer`. Clocks round delays up to whole nanoseconds. Half a nanosecond is
- * subtracted, so that a rounding error of the division does not add one.
+ * Converts a delay from integer nanoseconds to milliseconds for `setTimer`. Clocks round delays up to whole nanoseconds, so this subtracts half a
+ * nanosecond to keep floating-point error from adding an extra one.
  */
 export function delayMsOf(delayNs: number): number {
   return Math.max(0, delayNs - 0.5) / 1e6;
@@ -96,7 +93,10 @@ export function deadlineAfter(clock: Clock, durationMs: number): Deadline {
   return { isOver: () => clock.nowNs() >= endNs };
 }
 
-/** Calls `look` every `everyMs` until it returns something. Resolves to null at the deadline. `look` is called at least once. */
+/**
+ * Calls `look` every `everyMs` until it returns a non-null value, and resolves to that value. Resolves to null once the deadline has passed. `look`
+ * is called at least once.
+ */
 export async function pollUntil<Found>(
   clock: Clock,
   everyMs: number,
@@ -110,7 +110,7 @@ export async function pollUntil<Found>(
   }
 }
 
-/** The time at which a wait ends. It may move to a later time while the machine is overloaded, so callers must call `isOver` again each time. */
+/** The point at which to stop waiting. A deadline may be extended while the machine is overloaded, so callers must check `isOver` each time. */
 export interface Deadline {
   isOver(): boolean;
 }

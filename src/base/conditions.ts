@@ -1,36 +1,35 @@
-// Types for the faults of networks, disks and clocks, and for counters of their effects. Nemeses and clusters share these types.
+// Types that describe network, disk and clock faults and count their effects. Shared by nemeses and clusters.
 
-/** The effect of a fault on one direction of a link. A message is the content of one `write`. */
+/** The effect of a fault on one direction of a link. A message is the data passed to a single `write`. */
 export interface LinkCondition {
-  /** Delay of each message, in addition to the latency of the network. */
+  /** The delay added to each message, on top of the network latency. */
   readonly delay?: Delays;
-  /** The share of messages that are lost, from 0 to 1. */
+  /** The fraction of messages that are lost, from 0 to 1. */
   readonly lossRatio?: number;
-  /** The share of messages that arrive twice, the second time a little later. */
+  /** The fraction of messages that are duplicated. The duplicate arrives shortly after the original. */
   readonly duplicateRatio?: number;
-  /** The share of messages that are delayed so that later ones overtake them: usually by up to 100 ms, sometimes by up to 5 s. */
+  /** The fraction of messages that are delayed so that later ones overtake them. The delay is usually up to 100 ms, and occasionally up to 5 s. */
   readonly reorderRatio?: number;
   /**
-   * The bandwidth of the link in bytes per second. Messages that exceed it wait in a queue. A message that would wait for more than half a second is
-   * lost.
+   * The link's bandwidth in bytes per second. Excess messages are queued, and a message that would be queued for more than half a second is dropped.
    */
   readonly bandwidthBytesPerS?: number;
   /**
-   * The share of responses that are lost, from 0 to 1. The server has processed the request, but its client sees a connection reset instead of the
-   * response. A response is any message to the host that opened the connection.
+   * The fraction of responses that are lost, from 0 to 1. The server processes the request, but the client sees a connection reset instead of the
+   * response. Any message to the host that opened the connection counts as a response.
    */
   readonly lostAnswerRatio?: number;
 }
 
 /** The combined effect of several faults on one link. */
 export interface CombinedCondition {
-  /** The delays of all faults. They add up. */
+  /** The delays from all faults, which are cumulative. */
   readonly delays: readonly Delays[];
   readonly lossRatio: number;
   readonly duplicateRatio: number;
   readonly reorderRatio: number;
   readonly lostAnswerRatio: number;
-  /** The smallest bandwidth of all faults. Infinity if none limits it. */
+  /** The lowest bandwidth limit set by any fault, or Infinity if there is none. */
   readonly bandwidthBytesPerS: number;
 }
 
@@ -50,7 +49,7 @@ function either(ratios: readonly (number | undefined)[]): number {
   return 1 - ratios.reduce<number>((neither, ratio = 0) => neither * (1 - ratio), 1);
 }
 
-/** Counters of all transmissions on a link. */
+/** Transmission counters for a link. */
 export interface LinkTraffic {
   /** Transmissions of every kind, including connection set-up, acknowledgements and retransmissions. */
   readonly sent: number;
@@ -62,7 +61,7 @@ export interface LinkTraffic {
   readonly duplicated: number;
   /** Messages that were overtaken by a later message of the same connection. */
   readonly reordered: number;
-  /** The number of transmissions with extra delay, and the sum of these delays. */
+  /** The number of transmissions that incurred extra delay, and their total extra delay. */
   readonly delayed: number;
   readonly delayedNs: number;
   /** The number of responses that were lost because their connection was reset. */
@@ -85,12 +84,9 @@ export type DiskOperationKind =
 
 /** The effect of a fault on a disk. */
 export type DiskImpairment =
-  /** Creating files and extending them fails with ENOSPC. Existing bytes can be overwritten. */
+  /** Creating or extending a file fails with ENOSPC. Existing bytes can still be overwritten. */
   | { readonly kind: 'full' }
-  /**
-   * `ratio` is the share of these operations that fail without an effect, from 0 to 1. A failed sync loses the writes that it should have made
-   * durable.
-   */
+  /** A fraction `ratio` (0 to 1) of the listed operations fail without taking effect. A failed sync loses the writes it should have made durable. */
   | {
       readonly kind: 'error';
       readonly code: 'EIO';
@@ -99,34 +95,34 @@ export type DiskImpairment =
     }
   | { readonly kind: 'slow'; readonly operations: readonly DiskOperationKind[]; readonly extra: Delays };
 
-/** Counters of a disk. */
+/** Operation and fault counters for a disk. */
 export interface DiskCounters {
   /** The number of calls that processes made to the disk. */
   readonly operations: number;
   /** Calls that failed, by error code. */
   readonly refused: { readonly ENOSPC: number; readonly EIO: number };
-  /** Completed calls that an impairment slowed, and the sum of their durations. */
+  /** The number of completed calls slowed by an impairment, and their total duration. */
   readonly slowed: number;
   readonly slowedNs: number;
-  /** Completed syncs that nothing slowed, and the sum of their durations. */
+  /** The number of syncs that completed at normal speed, and their total duration. */
   readonly soundSyncs: number;
   readonly soundSyncsNs: number;
   readonly flippedBits: number;
-  /** Unsynced changes of files and names that a power loss removed. */
+  /** Unsynced changes to files and directory entries that were discarded by a power loss. */
   readonly lostWrites: number;
-  /** Unsynced writes of which a power loss kept only some sectors. */
+  /** Unsynced writes that were torn by a power loss: only some of their sectors survived. */
   readonly tornWrites: number;
 }
 
 export interface ClockChange {
-  /** The speed of the clock relative to true time, from now on. */
+  /** The clock's new rate relative to true time. */
   readonly rate?: number;
-  /** Moves the wall clock by this much now. Negative values move it back. */
+  /** Steps the wall clock by this many milliseconds. A negative value moves it backward. */
   readonly jumpMs?: number;
 }
 
 /**
- * A probability distribution of delays in whole nanoseconds. Values are drawn without logarithms, whose last bits may differ between JavaScript
+ * A probability distribution of delays in integer nanoseconds. Sampling avoids logarithms, whose low-order bits may differ between JavaScript
  * engines.
  */
 export type Delays =

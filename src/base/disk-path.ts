@@ -1,8 +1,8 @@
 import { ChaosError, failure, type Outcome, success } from './errors.ts';
 
 /**
- * Splits a path on a `Disk` into names, outermost first. The root (`.`, `/` or an empty path) has none. Fails with `bad-path` if the path leaves the
- * root or cannot name a file.
+ * Splits a `Disk` path into its components, outermost first. The root (`.`, `/` or the empty string) has no components. Fails with `bad-path` if the
+ * path escapes the root or is not a valid file path.
  */
 export function diskPathNames(path: string): Outcome<readonly string[]> {
   if (path === '.' || path === '' || path === '/') return success([]);

@@ -1,20 +1,20 @@
 import { type Callback, ChaosError } from './errors.ts';
 
 /**
- * The interface to a disk. Paths are relative to the root of the disk and use `/`.
+ * The interface to a disk. Paths are relative to the disk's root and use `/` as the separator.
  *
- * Durability: written bytes survive a power loss after a later `fdatasync` of their file. Created, renamed and removed names survive after a later
- * `syncDirectory` of their directory.
+ * Durability: a write is guaranteed to survive a power loss once the file has been synced with `fdatasync`. Creating, renaming or removing an entry
+ * is durable once its directory has been synced with `syncDirectory`.
  *
- * Errors carry the code of the operating system, such as `ENOSPC`.
+ * Errors carry the OS error code, such as `ENOSPC`.
  */
 export interface Disk {
   /**
-   * Opens a file for reading and writing; creates it empty if it is missing. With `read`, the file is only read, and must
+   * Opens a file for reading and writing, creating an empty one if it does not exist. If `access` is `read`, the file is opened read-only and must
    * exist.
    */
   open(path: string, done: Callback<DiskFile>, access?: 'read'): void;
-  /** Reads the whole file, or null if there is none. */
+  /** Reads the whole file. The result is null if the file does not exist. */
   readFile(path: string, done: Callback<Uint8Array | null>): void;
   /** The names in a directory, sorted. */
   list(directory: string, done: Callback<readonly string[]>): void;
@@ -23,8 +23,8 @@ export interface Disk {
   remove(path: string, done: Callback<void>): void;
   syncDirectory(path: string, done: Callback<void>): void;
   /**
-   * Locks an existing directory against all other processes of the machine, including those in containers. Fails with `directory-in-use` if
-   * another process holds the lock. The death of the holder releases it.
+   * Locks an existing directory against all other processes on the machine, including those in containers. Fails with `directory-in-use` if another
+   * process holds the lock. The lock is released when its holder dies.
    */
   lock(directory: string, done: Callback<DirectoryLock>): void;
 }
@@ -33,9 +33,9 @@ export interface DirectoryLock {
   release(done: Callback<void>): void;
 }
 
-/** An open file. Calls may overlap. A write that succeeds has written all its bytes. */
+/** An open file. Calls may overlap. A successful write is never partial. */
 export interface DiskFile {
-  /** Reads up to `length` bytes from `position` on; fewer at the end of the file. */
+  /** Reads `length` bytes starting at `position`, or fewer if it reaches the end of the file. */
   read(position: number, length: number, done: Callback<Uint8Array>): void;
   write(position: number, bytes: Uint8Array, done: Callback<void>): void;
   /** Writes the bytes and makes them durable, in one system call if possible. */

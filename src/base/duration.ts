@@ -12,7 +12,7 @@ export function parseDurationMs(text: string, what: string): number {
   return Math.round(parseDurationUs(text, what) / 1e3);
 }
 
-/** The same as `parseDurationMs`, in microseconds. */
+/** Like `parseDurationMs`, but returns microseconds. */
 function parseDurationUs(text: string, what: string): number {
   const match = /^(\d+(?:\.\d+)?)(us|ms|s|m|h)?$/.exec(text.trim());
   const unit = unitsUs[match?.[2] ?? 's'];
@@ -27,7 +27,7 @@ function parseDurationUs(text: string, what: string): number {
 
 export type Range = readonly [low: number, high: number];
 
-/** Parses a range such as `50us..2ms`, and returns it in microseconds. A single duration stands for both ends. */
+/** Parses a range such as `50us..2ms` and returns its bounds in microseconds. A single duration is used for both bounds. */
 export function parseDurationRangeUs(text: string, what: string): Range {
   const [lowText = '', highText = lowText, ...rest] = text.split('..');
   const range = [parseDurationUs(lowText, what), parseDurationUs(highText, what)] as const;

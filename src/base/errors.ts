@@ -1,6 +1,6 @@
 /**
- * Makes `instanceof` accept errors that were created by another copy of the same class. Each npm package of this project contains its own copy, and
- * an error that one package creates may reach the code of another.
+ * Makes `instanceof` recognize errors created by another copy of the same class. Each of the project's npm packages bundles its own copy, and errors
+ * can cross package boundaries.
  */
 export function recognizeCopies(errors: abstract new (...parameters: never) => Error, name: string): void {
   const mark = Symbol.for(`raft-chaos.${name}`);
@@ -15,11 +15,11 @@ export function recognizeCopies(errors: abstract new (...parameters: never) => E
 }
 
 /**
- * A failure outside this program, or a wrong request. `code` is stable and meant for programs, `message` says what failed and where, and `remedy`
- * says what to do about it.
+ * An external failure or an invalid request. `code` is stable and machine-readable, `message` says what failed and where, and `remedy` says what to
+ * do about it.
  *
- * These errors have no stack trace of their own, but keep that of their `cause`. Recording a stack trace takes ten times as long as the rest of the
- * constructor, and simulated nodes create thousands of these errors.
+ * These errors have no stack trace of their own, although their `cause` keeps its trace. Capturing a stack trace takes ten times as long as the rest
+ * of the constructor, and simulated nodes create thousands of these errors.
  */
 export class ChaosError extends Error {
   override readonly name: string = 'ChaosError';
@@ -40,7 +40,7 @@ export class ChaosError extends Error {
   }
 }
 
-/** A wrong request of the user, such as a name that does not exist. The exit status is 254. */
+/** A user error, such as an unknown name. The exit status is 254. */
 export class UsageError extends ChaosError {
   override readonly name = 'UsageError';
 
@@ -57,9 +57,7 @@ export function asChaosError(thrown: unknown, context: string): ChaosError {
   return new ChaosError(typeof code === 'string' ? code : 'internal', `${context}: ${text}`, { cause: thrown });
 }
 
-/**
- * Creates the error for a failed attempt to write to `path`. `flag` is the command-line option with which the user can choose another path, or null.
- */
+/** Creates the error for a failed write to `path`. `flag` is the command-line option that selects a different path, or null if there is none. */
 export function writeError(thrown: unknown, path: string, flag: string | null = '--runs-dir'): ChaosError {
   if (thrown instanceof ChaosError) return thrown;
   const { code, message } = asChaosError(thrown, `cannot write ${path}`);
@@ -75,8 +73,8 @@ export function writeError(thrown: unknown, path: string, flag: string | null = 
 export type Outcome<T> = { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: ChaosError };
 
 /**
- * A callback that receives the result of an asynchronous call. It is called exactly once, and never before the call returns. The interfaces to disks
- * and networks use callbacks because promises would make simulated events slower and their order harder to control.
+ * Receives the result of an asynchronous call. It is invoked exactly once, and never before the call returns. The disk and network interfaces use
+ * callbacks because promises would make simulated events slower and their order harder to control.
  */
 export type Callback<T> = (outcome: Outcome<T>) => void;
 
@@ -88,10 +86,7 @@ export function failure<T>(error: ChaosError): Outcome<T> {
   return { ok: false, error };
 }
 
-/**
- * Creates the error for an unknown name. `what` is the kind of thing that the name stands for, such as `model`. `more` says where to find the valid
- * names.
- */
+/** Creates the error for an unknown name. `what` is the kind of thing being looked up, such as `model`. `more` says where to find the valid names. */
 export function noSuchName(code: string, what: string, name: string, known: readonly string[], more = ''): UsageError {
   const all = `There are: ${[...new Set(known)].join(', ')}.${more === '' ? '' : ` ${more}`}`;
   return new UsageError(code, `there is no ${what} ${JSON.stringify(name)}`, {
@@ -99,13 +94,13 @@ export function noSuchName(code: string, what: string, name: string, known: read
   });
 }
 
-/** A suggestion such as `Did you mean partition? `, or an empty text if no known name is similar. */
+/** Returns a suggestion such as `Did you mean partition? `, or an empty string if no known name is similar. */
 export function didYouMean(name: string, known: readonly string[]): string {
   const nearest = nearestTo(name, known);
   return nearest === null || nearest === name ? '' : `Did you mean ${nearest}? `;
 }
 
-/** The closest known word, if at most a third of its letters differ. */
+/** Returns the known word closest to `word`, or null if all of them differ from it in more than a third of the letters. */
 export function nearestTo(word: string, known: readonly string[]): string | null {
   let nearest: string | null = null;
   let least = Number.POSITIVE_INFINITY;
@@ -117,7 +112,7 @@ export function nearestTo(word: string, known: readonly string[]): string | null
   return nearest;
 }
 
-/** The Levenshtein distance: the number of letters to add, remove or replace. */
+/** The Levenshtein distance: the minimum number of insertions, deletions and substitutions. */
 function editDistance(from: string, to: string): number {
   let row = Array.from({ length: to.length + 1 }, (_, at) => at);
   for (let line = 1; line <= from.length; line++) {

@@ -2,12 +2,12 @@ export function formatCount(count: number): string {
   return count.toLocaleString('en-US');
 }
 
-/** A number with its noun, such as `3 faults` or `1 fault`. */
+/** Formats a count with a singular or plural noun, such as `3 faults` or `1 fault`. */
 export function plural(count: number, noun: string, nouns = `${noun}s`): string {
   return `${formatCount(count)} ${count === 1 ? noun : nouns}`;
 }
 
-/** Cuts a text to `limit` characters, and appends how many are missing. */
+/** Truncates `text` to `limit` characters and appends the number of characters omitted. */
 export function shortened(text: string, limit: number): string {
   if (text.length <= limit) return text;
   return `${text.slice(0, limit)}… (${formatCount(text.length - limit)} more characters)`;

@@ -1,21 +1,21 @@
 import type { Callback } from './errors.ts';
 
 /**
- * The system calls for files, as ordinary programs use them. Programs that are written for this project use the interface `Disk` instead. Paths are
- * absolute and have no `..`. Errors carry the code of the operating system, such as `ENOENT`.
+ * File system calls as used by ordinary programs. Programs written for this project use the `Disk` interface instead. Paths are absolute and contain
+ * no `..`. Errors carry the OS error code, such as `ENOENT`.
  */
 export interface FileCalls {
-  /** Returns a file descriptor, which is free again after `close`. */
+  /** Returns a file descriptor, which may be reused after `close`. */
   open(path: string, how: OpenHow): number;
   close(fd: number): void;
-  /** Reads up to `length` bytes. Without a position it reads on from where the last such call ended. */
+  /** Reads up to `length` bytes. If `position` is null, reads from the current file offset and advances it. */
   read(fd: number, position: number | null, length: number): Uint8Array;
-  /** Returns the number of bytes written. Without a position it goes on from where the last such call ended. */
+  /** Returns the number of bytes written. If `position` is null, writes at the current file offset and advances it. */
   write(fd: number, position: number | null, bytes: Uint8Array): number;
   truncate(fd: number, length: number): void;
-  /** Makes a file durable, or the names in a directory. */
+  /** Makes a file's contents or a directory's entries durable. */
   sync(fd: number): void;
-  /** The status of the file at a path, or of an open one. */
+  /** Returns the status of a file, given its path or descriptor. */
   status(file: string | number): FileStatus;
   setStatus(file: string | number, changes: Partial<StatusThatCanBeSet>): void;
   /** The entries of a directory, sorted by name. */
@@ -24,7 +24,7 @@ export interface FileCalls {
   removeDirectory(path: string): void;
   remove(path: string): void;
   rename(from: string, to: string): void;
-  /** Gives a file a second name. */
+  /** Creates a hard link. */
   link(from: string, to: string): void;
 }
 
@@ -50,15 +50,15 @@ interface StatusThatCanBeSet {
   readonly groupId: number;
   readonly readMs: number;
   readonly writtenMs: number;
-  /** Whether the file stands for a Unix socket. */
+  /** Whether the file represents a Unix socket. */
   readonly isSocket: boolean;
 }
 
-/** The status of a file. Times are in milliseconds since 1970, by the clock of the machine. */
+/** The status of a file. Times are in milliseconds since the Unix epoch, according to the machine's clock. */
 export interface FileStatus extends StatusThatCanBeSet {
   readonly isDirectory: boolean;
   readonly bytes: number;
-  /** The number of the file on its disk. */
+  /** The file's inode number on its disk. */
   readonly inode: number;
   readonly changedMs: number;
   readonly createdMs: number;
@@ -69,14 +69,11 @@ export interface DirectoryEntry {
   readonly isDirectory: boolean;
 }
 
-/**
- * The file system of a simulated machine, as one process sees it. Files that were written through the interface `Disk` are on the same simulated
- * disk.
- */
+/** One process's view of a simulated machine's file system. It is backed by the same simulated disk as the `Disk` interface. */
 export interface FileSystem {
   /**
-   * Makes a synchronous call, which takes effect at once. The clock of the process then advances by the duration of the call, and the process gets
-   * its next event only after that time. Data that the process sends during the current event is not delayed by the call.
+   * Makes a synchronous call, which takes effect immediately. The process's clock advances by the duration of the call, and its next event is
+   * deferred until then. The call does not delay data that the process sends during the current event.
    */
   now<Name extends keyof FileCalls>(name: Name, ...given: Parameters<FileCalls[Name]>): ReturnType<FileCalls[Name]>;
   /** Makes an asynchronous call. The process continues in the meantime, and `done` receives the result. */
@@ -86,13 +83,13 @@ export interface FileSystem {
     done: Callback<ReturnType<FileCalls[Name]>>,
   ): void;
   /**
-   * Adds files to the simulated disk as if they had been there from the beginning. Does nothing if the path exists, or if files were already added at
-   * this path and have been removed since.
+   * Adds files to the simulated disk as if they had been there from the start. Does nothing if the path exists, or if it was provided earlier and has
+   * since been removed.
    */
   provide(path: string, image: DiskImage): void;
 }
 
-/** A file or directory that is on a simulated disk from the beginning. Its content is loaded when it is first needed. */
+/** A file or directory that exists on a simulated disk from the start. Its contents are loaded lazily. */
 export type DiskImage =
   | { readonly kind: 'file'; readonly size: () => number; readonly read: () => Uint8Array }
   | { readonly kind: 'directory'; readonly list: () => readonly (readonly [name: string, image: DiskImage])[] };

@@ -1,6 +1,6 @@
 /**
- * `raft-chaos/simulator`: simulated hosts with disks, clocks and a network, in memory and in virtual time. Real machines offer the same interfaces,
- * so programs that use only these run on both.
+ * `raft-chaos/simulator`: simulated hosts with disks, clocks and a network, all in memory and in virtual time. The same interfaces are implemented
+ * for real machines, so a program that uses only these interfaces runs in both environments.
  */
 export type { Clock, Timer } from './clock.ts';
 export { nowMs, promised, sleep } from './clock.ts';

@@ -1,4 +1,4 @@
-/** A request to stop early. The first request lets the current work finish in good order; `force` stops it at once. */
+/** A request to stop early. The first request lets the current work finish gracefully; `force` stops it immediately. */
 export class Interrupt {
   readonly #end = new Signal();
   readonly #force = new Signal();
@@ -11,23 +11,23 @@ export class Interrupt {
     return this.#force.given;
   }
 
-  /** Asks for an orderly stop. */
+  /** Requests a graceful stop. */
   request(): void {
     this.#end.give();
   }
 
-  /** Asks for an immediate stop. */
+  /** Requests an immediate stop. */
   force(): void {
     this.#end.give();
     this.#force.give();
   }
 
-  /** Calls `listener` once when an orderly stop is requested, or at once if it already was. Returns a function that unsubscribes. */
+  /** Calls `listener` once when a graceful stop is requested, or immediately if one already has been. Returns an unsubscribe function. */
   onRequest(listener: () => void): () => void {
     return this.#end.listen(listener);
   }
 
-  /** The same as `onRequest`, for an immediate stop. */
+  /** Like `onRequest`, but for a forced stop. */
   onForce(listener: () => void): () => void {
     return this.#force.listen(listener);
   }

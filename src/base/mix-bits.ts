@@ -1,7 +1,4 @@
-/**
- * Mixes the bits of a 32-bit integer so that similar inputs give unrelated outputs. Different inputs give different outputs (the finalizer
- * of MurmurHash3).
- */
+/** The MurmurHash3 finalizer. Mixes the bits of a 32-bit integer so that similar inputs produce unrelated outputs. Distinct inputs never collide. */
 export function mixBits(value: number): number {
   let mixed = value;
   mixed ^= mixed >>> 16;

@@ -1,4 +1,4 @@
-/** Returns the value of a key in a map. If the key is missing, `make` creates its value. */
+/** Returns the value for `key`. If the key is missing, inserts the result of `make` first. */
 export function entryOf<Key, Value>(
   entries: { get(key: Key): Value | undefined; set(key: Key, value: Value): unknown },
   key: Key,
@@ -11,12 +11,12 @@ export function entryOf<Key, Value>(
   return made;
 }
 
-/** Adds a value to the list that a map holds for a key. Creates the list if it is missing. */
+/** Appends `value` to the list stored under `key`, creating the list if needed. */
 export function addToList<Key, Value>(lists: Map<Key, Value[]>, key: Key, value: Value): void {
   entryOf(lists, key, () => []).push(value);
 }
 
-/** Adds a value to the set that a map holds for a key. Creates the set if it is missing. */
+/** Adds `value` to the set stored under `key`, creating the set if needed. */
 export function addToSet<Key, Value>(sets: Map<Key, Set<Value>>, key: Key, value: Value): void {
   entryOf(sets, key, () => new Set<Value>()).add(value);
 }

@@ -18,7 +18,7 @@ const maxPort = 65_535;
 export const addressRemedy =
   'Give host:port with a port from 1 to 65535; an IPv6 address stands in brackets, as in [fd00::1]:7000.';
 
-/** Parses what `formatAddress` writes. The port must not be 0. Throws `bad-address` for any other text. */
+/** Parses an address in the format produced by `formatAddress`. The port must be nonzero. Throws `bad-address` for any other input. */
 export function parseAddress(text: string): Address {
   const parts = text.length > maxAddressLength ? undefined : addressPattern.exec(text)?.groups;
   const host = parts?.['v6'] ?? parts?.['name'];
@@ -31,20 +31,20 @@ export function parseAddress(text: string): Address {
 }
 
 /**
- * The interface for network connections, which are ordered streams of bytes. A connection may break at any time and lose the end of what was written.
- * It never reorders, repeats or changes bytes.
+ * Provides network connections, which are ordered byte streams. A connection may break at any time and lose the tail of the stream, but it never
+ * reorders, duplicates or corrupts bytes.
  */
 export interface Network {
   listen(address: Address, accept: (connection: Connection) => void, done: Callback<Listener>): void;
   /**
-   * Starts to connect, and then reports `opened` or `closed`. If one side rejects the TLS certificate of the other, `closed` gets an error with the
+   * Starts connecting and later reports `opened` or `closed`. If either side rejects the other's TLS certificate, `closed` receives an error with
    * code `untrusted`. This can happen after `opened`.
    */
   connect(address: Address, events: ConnectionEvents): Connection;
 }
 
 export interface Listener {
-  /** The address in use. If port 0 was requested, it has the actual port. */
+  /** The bound address. If port 0 was requested, this contains the assigned port. */
   readonly address: Address;
   /** Stops listening and closes all accepted connections. */
   close(): void;
@@ -52,49 +52,49 @@ export interface Listener {
 
 export interface ConnectionEvents {
   /**
-   * Reports that the look-up of the host's address has begun or ended. Both happen before `opened`, and never inside `connect`. Networks without slow
-   * look-ups need not report them.
+   * Reports the start and end of the host name lookup. Both are reported before `opened`, and never synchronously from `connect`. Networks without
+   * slow lookups need not report them.
    */
   lookingUp?(isUnderWay: boolean): void;
   opened(): void;
-  /** The next bytes of the stream, which belong to the receiver. A piece may end anywhere, not only at the end of a message. */
+  /** Delivers the next chunk of the stream. The receiver owns the bytes. Chunk boundaries need not match message boundaries. */
   received(bytes: Uint8Array): void;
-  /** Reported once and last, whichever side closed the connection. The error is null after an orderly end. */
+  /** The final event, reported exactly once regardless of which side closed the connection. `error` is null after a graceful close. */
   closed(error: ChaosError | null): void;
 }
 
 export interface Connection {
-  /** The names of nodes in the peer's TLS certificate, known once the connection is open. Null if the network does not use certificates. */
+  /** The node names in the peer's TLS certificate, available once the connection is open. Null if the network does not use certificates. */
   readonly peerNames: readonly string[] | null;
-  /** The host that has opened this connection, as its IP address or name; undefined if it is unknown. */
+  /** The IP address or name of the host that opened this connection, or undefined if unknown. */
   readonly remoteHost?: string | undefined;
-  /** The number of written bytes that are not sent yet. The caller must limit it. */
+  /** The number of bytes written but not yet sent. The caller is responsible for keeping it bounded. */
   readonly bufferedBytes: number;
   /**
-   * Sets the event handlers of an accepted connection. Must be called within `accept`. The peer's TLS certificate may not have been checked by then.
-   * Once `received` is called, it has been accepted.
+   * Sets the event handlers for an accepted connection. Must be called within `accept`. The peer's TLS certificate may not have been verified at that
+   * point, but it has been by the time `received` is called.
    */
   observe(events: ConnectionEvents): void;
-  /** Writes all parts in their order. Faults of the network treat them as one message. */
+  /** Writes all parts in order. Network faults treat them as a single message. */
   write(...parts: readonly Uint8Array[]): void;
   close(): void;
 }
 
-/** Mutual TLS between the members of a cluster. All texts are in PEM format. */
+/** Mutual TLS settings for cluster members. All values are PEM-encoded. */
 export interface TlsOptions {
-  /** The certificate of the node with its intermediate certificates, and its private key. */
+  /** The node's certificate chain, including intermediates, and its private key. */
   readonly certificate: string;
   readonly key: string;
-  /** The certificates of the trusted authorities. An authority should sign certificates of this cluster only. */
+  /** The trusted CA certificates. Each CA should sign certificates for this cluster only. */
   readonly authority: string;
 }
 
 export const tlsKeys = ['certificate', 'key', 'authority'] as const satisfies readonly (keyof TlsOptions)[];
 
-/** A request of a client to a node. Client calls use HTTP in a container and simulated connections in a simulation. */
+/** A client request to a node. Requests use HTTP in containers and simulated connections in simulations. */
 export interface ApiRequest {
   readonly method: 'GET' | 'POST';
-  /** The path with its query, such as `/deliveries?from=1`. */
+  /** The path and query string, such as `/deliveries?from=1`. */
   readonly path: string;
   /** The JSON body of a POST. */
   readonly body?: unknown;
@@ -113,8 +113,8 @@ export interface RequestServer {
 }
 
 /**
- * Sends requests of clients. The error code of a failed `call` tells what is known about its outcome. After `connection-refused` the request was
- * never sent, so it had no effect. After `timeout`, `connection-lost` or `bad-response` it may have had one, or may still have it later.
+ * Sends client requests. The error code of a failed `call` indicates what is known about the outcome. `connection-refused` means that the request was
+ * never sent and had no effect. After `timeout`, `connection-lost` or `bad-response`, the request may have taken effect or may still do so.
  */
 export interface RequestClient {
   call(address: Address, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void;
@@ -122,10 +122,10 @@ export interface RequestClient {
   close(): void;
 }
 
-/** The size limit for the body of a request. The server answers larger ones with status 413. */
+/** The maximum request body size in bytes. The server rejects larger requests with status 413. */
 export const requestBodyLimitBytes = 1 << 20;
 
-/** An error response to a request that was rejected before it was processed, so that it had no effect. */
+/** Creates the error response for a request that was rejected before processing and therefore had no effect. */
 export function refusedResponse(status: number, code: string, message: string): ApiResponse {
   return { status, body: { error: { code, message, definite: true } } };
 }
@@ -136,13 +136,12 @@ export function tooLargeResponse(): ApiResponse {
 
 /** A network whose connections use TLS. Its certificates can be replaced while it is in use. */
 export interface TlsNetwork extends Network {
-  /** The time in which the own certificate and its authority are valid, in milliseconds since 1970. */
+  /** The period during which both this node's certificate and its CA are valid, in milliseconds since the Unix epoch. */
   readonly validTime: ValidTime;
-  /** Uses these certificates for new connections. If they are invalid, throws `bad-certificate` and continues to use the previous ones. */
+  /** Switches to these certificates for new connections. If they are invalid, throws `bad-certificate` and keeps the previous ones. */
   renew(options: TlsOptions): void;
   /**
-   * Ends the connections whose certificates have been replaced and are no longer valid at the time `wallMs`. Bytes that either side has written
-   * still arrive.
+   * Closes connections whose certificates have been replaced and have expired by `wallMs`. Bytes already written by either side are still delivered.
    */
   endOutdated(wallMs: number): void;
 }

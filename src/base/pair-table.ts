@@ -1,10 +1,10 @@
-/** A fast map from pairs of 32-bit integers to numbers other than 0. It allocates no object for a pair. */
+/** A fast map from pairs of 32-bit integers to nonzero numbers, with no per-entry allocation. */
 export class PairTable {
   #table: Int32Array;
   #mask: number;
   #size = 0;
 
-  /** `slots` is the initial number of slots, a power of two. The table grows when half of them are used. */
+  /** `slots` is the initial number of slots and must be a power of two. The table grows when it is half full. */
   constructor(slots = 1 << 15) {
     this.#table = new Int32Array(entryWords * slots);
     this.#mask = slots - 1;
@@ -18,7 +18,7 @@ export class PairTable {
     return this.#size;
   }
 
-  /** The number that belongs to a pair. It is 0 if the pair is not in the table. */
+  /** Returns the value for a pair, or 0 if the pair is not in the table. */
   get(first: number, second: number): number {
     const table = this.#table;
     for (let slot = hash(first, second) & this.#mask; ; slot = (slot + 1) & this.#mask) {

@@ -4,9 +4,9 @@ import type { RandomGenerator } from 'pure-rand/types/RandomGenerator';
 import { assert } from './assert.ts';
 import { mixBits } from './mix-bits.ts';
 
-/** The interface for random numbers. All random choices of a run follow from one seed. */
+/** A stream of random numbers. All random choices in a run derive from a single seed. */
 export interface Random {
-  /** A uniform integer in [low, high], both included. */
+  /** A uniformly distributed integer in [low, high], inclusive. */
   integer(low: number, high: number): number;
   /** A uniform number in [0, 1) with 32 random bits. */
   fraction(): number;
@@ -14,29 +14,29 @@ export interface Random {
   pick<T>(items: readonly T[]): T;
   /** A new array of the same items in random order. */
   shuffle<T>(items: readonly T[]): T[];
-  /** An independent stream. It depends only on the seed and the label, not on what was drawn before. */
+  /** Returns an independent stream that depends only on the seed and `label`, not on earlier draws. */
   fork(label: string): Random;
 }
 
-/** A stream of random numbers that can return to an earlier place and draw the same numbers again. */
+/** A random stream that can be rewound to replay the same numbers. */
 export interface SeekableRandom extends Random {
   place(): RandomPlace;
   seek(place: RandomPlace): void;
   fork(label: string): SeekableRandom;
 }
 
-/** A stream of random numbers that can get a new seed during a run. From then on, the stream and all its forks draw different numbers. */
+/** A random stream that can be reseeded during a run. After reseeding, the stream and all its forks produce different numbers. */
 export interface RenewableRandom extends SeekableRandom {
   /**
-   * Returns a stream whose numbers depend on the current time, and not on how many numbers were drawn before. Two runs that differ slightly therefore
-   * have the same latencies and time-outs at the same times.
+   * Returns a stream whose numbers depend on the current time rather than on the number of earlier draws. Two runs that differ slightly therefore see
+   * the same latencies and timeouts at the same times.
    */
   byMoment(nowNs: () => number): Random;
-  /** Gives new seeds to this stream and to all its forks. They are derived from the old seeds and `label`. */
+  /** Reseeds this stream and all its forks. Each new seed is derived from the old seed and `label`. */
   renew(label: string): void;
 }
 
-/** A place in a stream of random numbers: the state of its generator, as four 32-bit integers. */
+/** A position in a random stream: the generator's state, as four 32-bit integers. */
 export type RandomPlace = readonly number[];
 
 /** Creates a stream of random numbers. `seed` is a 32-bit unsigned integer. */
@@ -49,8 +49,8 @@ export function seekableRandom(seed: number): SeekableRandom {
 }
 
 /**
- * Creates a stream that draws the same numbers as that of `seekableRandom` until `renew` is called. It keeps references to all its forks, so create
- * one for each run.
+ * Creates a stream that produces the same numbers as `seekableRandom` until `renew` is called. It retains references to all its forks, so create a
+ * new one for each run.
  */
 export function renewableRandom(seed: number): RenewableRandom {
   const renewals: Renewal[] = [];
@@ -65,10 +65,7 @@ export function renewableRandom(seed: number): RenewableRandom {
 
 type Renewal = (label: string) => void;
 
-/**
- * Creates a stream of random numbers. For this stream and each of its forks, a function that gives it a new seed is added to `renewals`. `renewals`
- * is null if the seeds never change.
- */
+/** Creates a random stream. The stream and each of its forks register a reseed function in `renewals`, which is null if the seeds never change. */
 function stream(firstSeed: number, renewals: Renewal[] | null, nowNs: (() => number) | null = null): SeekableRandom {
   let seed = firstSeed;
   assert(Number.isInteger(seed) && seed >= 0 && seed <= 0xffffffff, `a seed is a 32-bit unsigned integer, not ${seed}`);
@@ -105,12 +102,12 @@ function stream(firstSeed: number, renewals: Renewal[] | null, nowNs: (() => num
 }
 
 /**
- * The length in nanoseconds of the spans into which `momentGenerator` divides time. Each span has its own sequence of random numbers. An additional
- * draw changes only the later numbers of its span, so spans are short.
+ * The length of the time spans used by `momentGenerator`, in nanoseconds. Each span has its own random sequence. An extra draw perturbs only the rest
+ * of its span, so spans are kept short.
  */
 const spanNs = 5e6;
 
-/** Creates a generator whose numbers are hashes of the seed, the current span of time, and the number of earlier draws in that span. */
+/** Creates a generator whose outputs are hashes of the seed, the current time span and the number of earlier draws in that span. */
 function momentGenerator(seed: number, nowNs: () => number): RandomGenerator {
   const key = mixBits(seed);
   let span = -1;
@@ -130,7 +127,7 @@ function momentGenerator(seed: number, nowNs: () => number): RandomGenerator {
   };
 }
 
-/** The FNV-1a hash of a label, starting from the seed. It gives each stream of random numbers its own seed, and is not cryptographically secure. */
+/** Hashes a label with seeded FNV-1a to derive a separate seed for each random stream. Not cryptographically secure. */
 function hashLabel(seed: number, label: string): number {
   let hash = (0x811c9dc5 ^ seed) >>> 0;
   for (let i = 0; i < label.length; i++) hash = Math.imul(hash ^ label.charCodeAt(i), 0x01000193) >>> 0;

@@ -1,6 +1,6 @@
 /**
- * Escapes control characters, line breaks and invisible characters for a terminal or a report. They could move the cursor, change colours,
- * reverse the text or imitate another line. The escapes are those of JSON, so a JSON string keeps its meaning.
+ * Escapes control characters, line breaks and invisible characters for display in a terminal or report. Left unescaped, they could move the cursor,
+ * change colours, reverse the text or forge another line. JSON escape sequences are used, so a JSON string keeps its meaning.
  */
 export function visible(text: string): string {
   return text.replace(hidden, (characters) => {
@@ -17,7 +17,7 @@ export function visibleLines(text: string): string {
   return text.split('\n').map(visible).join('\n');
 }
 
-/** Control characters except the tab, format characters such as those that reverse text, and line breaks of Unicode. */
+/** Matches control characters other than tab, format characters such as bidirectional overrides, and Unicode line and paragraph separators. */
 const hidden = /[^\P{Cc}\t]|[\p{Cf}\p{Zl}\p{Zp}]/gu;
 
 /** Quotes a word for a POSIX shell, if necessary. */

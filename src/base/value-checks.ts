@@ -1,4 +1,4 @@
-/** Checks a value from outside, such as a document, an option or a user's module. Returns whether it has the expected type. */
+/** Checks whether an external value, such as a document, an option or a user module, has the expected type. */
 export type ValueCheck = (value: unknown) => boolean;
 
 /** A JSON value that is neither an object nor an array. */
@@ -11,7 +11,7 @@ export function isRecord(value: unknown): value is Fields {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** The fields of an object; empty for all other values. */
+/** Returns the value as a record of fields, or an empty record if it is not an object. */
 export function recordOf(value: unknown): Fields {
   return typeof value === 'object' && value !== null ? (value as Fields) : {};
 }
@@ -48,7 +48,7 @@ export function isPair(value: unknown): boolean {
 /** A check for each field of an object, by name. */
 export type FieldChecks = Readonly<Record<string, ValueCheck>>;
 
-/** The names of the fields that are missing or wrong. */
+/** Returns the names of the missing or invalid fields. */
 export function wrongFieldsOf(value: unknown, checks: FieldChecks): readonly string[] {
   const fields = isRecord(value) ? value : {};
   return Object.entries(checks).flatMap(([name, is]) => (is(fields[name]) ? [] : [name]));

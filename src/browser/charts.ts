@@ -33,7 +33,7 @@ type Value = number | null | { readonly x: number; readonly y: number | null };
 export type PageChart = Chart<ChartKind, Value[]>;
 type Axis = ScaleOptions<'linear' | 'logarithmic' | 'category'>;
 
-/** A dataset for Chart.js, with the name of its colour in the style sheet. */
+/** A Chart.js dataset, plus the name of its colour in the style sheet. */
 export type Series = ChartDataset<ChartKind, Value[]> & { readonly colour: string; barThickness?: number };
 
 export interface ChartPlan {
@@ -79,7 +79,7 @@ export function drawChart(id: string, plan: ChartPlan): void {
   drawn.push({ chart, series });
 }
 
-/** Redraws the charts when the page switches between light and dark, becomes narrow or wide, or is printed. */
+/** Redraws the charts when the page switches between light and dark mode, crosses the width breakpoint or is printed. */
 export function keepPainted(): void {
   for (const query of ['(prefers-color-scheme: dark)', '(max-width: 640px)']) {
     matchMedia(query).addEventListener('change', paint);
@@ -87,7 +87,7 @@ export function keepPainted(): void {
   preparePaper(paint);
 }
 
-/** Redraws all charts with the current colours and sizes of the style sheet. */
+/** Redraws all charts using the style sheet's current colours and sizes. */
 function paint(): void {
   for (const { chart, series } of drawn) {
     for (const each of series) tint(each);
@@ -102,12 +102,12 @@ function tint(series: Series): void {
   else series.backgroundColor = series.pointStyle === 'crossRot' ? 'transparent' : translucent(colour);
 }
 
-/** Gives the vertical axis of a chart a fixed width, so that the chart begins at the same horizontal position as the timelines of the nodes. */
+/** Gives a chart's vertical axis a fixed width so that the chart lines up with the node timelines. */
 function fillGutter(scale: Scale): void {
   scale.width = pixels('gutter');
 }
 
-/** A logarithmic axis in milliseconds. It always fits the whole run, even if only a part is shown. */
+/** A logarithmic axis in milliseconds. Its range always covers the whole run, even when zoomed in. */
 export function logarithmicAxis(values: readonly (number | null)[]): Axis {
   const [min, max] = logarithmicRange(values);
   return {

@@ -1,6 +1,6 @@
 import { color } from 'chart.js/helpers';
 
-/** The value of a custom property in the style sheet, which differs between light and dark mode. */
+/** Returns the current value of a CSS custom property, which differs between light and dark mode. */
 export function property(name: string): string {
   return getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
 }

@@ -1,6 +1,6 @@
 import { byId, onClick } from './dom.ts';
 
-/** Enables the buttons that copy a command. The element after the button shows whether it worked. */
+/** Enables the buttons that copy a command. The element after each button shows whether the copy succeeded. */
 export function enableCopying(): void {
   onClick('data-copies', (id, button) => {
     void copied(byId(id)).then((words) => button.nextElementSibling?.replaceChildren(words));
@@ -8,7 +8,7 @@ export function enableCopying(): void {
 }
 
 /**
- * Copies the text of an element. If the browser forbids that, for example because the page was opened from a file, the text is selected
+ * Copies an element's text to the clipboard. If the browser denies access, for example because the page was opened from a file, selects the text
  * instead.
  */
 async function copied(source: HTMLElement): Promise<string> {

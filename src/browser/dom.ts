@@ -1,4 +1,4 @@
-/** The element with this id. Throws if there is none of this type, because then page and script do not match. */
+/** Returns the element with this id. Throws if it is missing or has the wrong type, which means that the page and the script are out of sync. */
 export function byId(id: string): HTMLElement;
 export function byId<Type extends HTMLElement>(id: string, type: abstract new () => Type): Type;
 export function byId(id: string, type: abstract new () => HTMLElement = HTMLElement): HTMLElement {
@@ -7,7 +7,7 @@ export function byId(id: string, type: abstract new () => HTMLElement = HTMLElem
   throw new Error(`the page has no ${type.name} with the id ${id}`);
 }
 
-/** The index of the focused element in the list. -1 if none of them has the focus. */
+/** Returns the index of the focused element in `elements`, or -1 if none of them has focus. */
 export function placeOfFocus(elements: Iterable<Element>): number {
   return Array.from<Element | null>(elements).indexOf(document.activeElement);
 }

@@ -1,4 +1,4 @@
-/** For printing, opens all collapsed parts and uses the light colours. `repaint` is called after each change of colours. */
+/** Expands all collapsed sections and switches to the light theme while printing. `repaint` is called after each theme change. */
 export function preparePaper(repaint: () => void = () => {}): void {
   let closed: readonly HTMLDetailsElement[] = [];
   addEventListener('beforeprint', () => {

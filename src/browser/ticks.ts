@@ -1,4 +1,4 @@
-/** About `most` evenly spaced round numbers between `from` and `to`. */
+/** Returns roughly `most` evenly spaced round numbers between `from` and `to`. */
 export function linearTicks(from: number, to: number, most: number): number[] {
   const rough = (to - from) / Math.max(2, most);
   const power = 10 ** Math.floor(Math.log10(rough));
@@ -15,7 +15,7 @@ export function logarithmicRange(values: readonly (number | null)[]): readonly [
   return high === 0 ? [1, 1000] : [low / 1.8, high * 2.5];
 }
 
-/** Powers of ten, and also multiples by 2 and 5 if the range is small. */
+/** Returns ticks at powers of ten, plus 2 and 5 times each power if the range is narrow. */
 export function logarithmicTicks(min: number, max: number): number[] {
   const factors = max / min > 60 ? [1] : [1, 2, 5];
   const ticks: number[] = [];

@@ -3,7 +3,7 @@ import { byId, pageData } from './dom.ts';
 
 const everyMs = 1000;
 
-/** Updates the page every second while it is visible. `showRuns` receives the list of runs when it has changed. */
+/** Refreshes the page every second while it is visible. `showRuns` receives the run list whenever it changes. */
 export function watchServer(showRuns: (html: string) => void = () => {}): void {
   const { now: address, version } = pageData<WatchData>();
   let shown = version;
@@ -41,10 +41,10 @@ async function ask<Answer>(address: string): Promise<Answer> {
   return response.json();
 }
 
-/** The HTML last assigned to each element. `innerHTML` cannot be compared, because the browser may format it differently. */
+/** The HTML last assigned to each element. Comparing against `innerHTML` would not work, because the browser may serialize it differently. */
 const given = new WeakMap<HTMLElement, string>();
 
-/** Replaces the content of an element and keeps the focus. The server has escaped all texts in the HTML. */
+/** Replaces an element's content while preserving focus. The server has already escaped all text in `html`. */
 export function show(element: HTMLElement, html: string): void {
   if (given.get(element) === html) return;
   given.set(element, html);

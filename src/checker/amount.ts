@@ -1,6 +1,6 @@
 import type { CheckerResult } from './verdict.ts';
 
-/** The requested load of a run, and whether the machine was too busy for it. */
+/** The load requested for a run, and whether the machine was too busy to sustain it. */
 export interface AskedLoad {
   readonly seconds: number;
   /** Requested number of operations per second. */
@@ -9,17 +9,17 @@ export interface AskedLoad {
 }
 
 /**
- * Number of successful operations that a run needs for a verdict. Of ten runs with planted stale reads, none showed them after 25 successes, four
- * after 50, and nine after 100.
+ * The number of successful operations a run needs for a verdict. In ten runs with planted stale reads, the bug showed up in none after 25 successes,
+ * in four after 50, and in nine after 100.
  */
 const enough = 50;
-/** Number of successful operations per second that a short run needs for a verdict. A short run cannot reach the total that `enough` demands. */
+/** The rate of successful operations per second that a short run needs for a verdict, since it cannot reach the `enough` total. */
 const enoughPerSecond = 2;
 const leastShare = 0.05;
 
 /**
- * Turns the result of `checkProgress` into `unknown` if too few operations succeeded for a verdict. Fewer are enough if clients attempted only few,
- * at least half of these succeeded, and the machine was not too busy.
+ * Downgrades the result of `checkProgress` to `unknown` if too few operations succeeded to support a verdict. The threshold is relaxed if the clients
+ * attempted only a few operations, at least half of them succeeded, and the machine was not too busy.
  */
 export function withEnough(progress: CheckerResult, { seconds, rate, isMachineTooBusy }: AskedLoad): CheckerResult {
   const { attempted, answered } = progress.stats as { readonly attempted: number; readonly answered: number };

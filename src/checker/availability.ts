@@ -5,18 +5,18 @@ import { isUnsent } from './unsent.ts';
 import { type CheckerResult, counted, type FaultRecord, Findings } from './verdict.ts';
 
 export interface AvailabilityOptions {
-  /** Length of the windows for which the share of successful operations is reported; 1 s by default. */
+  /** The window length for reporting success rates, in milliseconds. Defaults to 1 s. */
   readonly windowMs?: number;
-  /** Maximum time without a successful operation (`outage`); no limit by default. */
+  /** The longest allowed period without a successful operation, in milliseconds. A longer one is reported as `outage`. No limit by default. */
   readonly maxOutageMs?: number;
-  /** Minimum share of successful operations in the whole history (`unavailable`); no limit by default. */
+  /** The minimum fraction of operations that must succeed over the whole history. A lower one is reported as `unavailable`. No limit by default. */
   readonly minOkShare?: number;
 }
 
 /**
- * Measures availability: the share of successful operations in each window, the longest time without a success, and for
- * each fault the time from its injection and from its end to the next success of an operation invoked since. Anomalies
- * are reported only for limits that are given. Operations that were never sent do not count.
+ * Measures availability: the success rate per window, the longest outage, and the recovery time for each fault. Recovery is measured from both the
+ * injection and the end of the fault, until an operation invoked after that point succeeds. Anomalies are reported only for limits that are set.
+ * Operations that were never sent are ignored.
  */
 export function checkAvailability(history: readonly Operation[], options: AvailabilityOptions = {}): CheckerResult {
   const { windowMs = 1000, maxOutageMs = Number.POSITIVE_INFINITY, minOkShare = 0 } = options;
@@ -60,7 +60,7 @@ function wasSent({ completion }: Pair): boolean {
   return completion === null || !isUnsent(completion);
 }
 
-/** A time without successful operations. `operations`: the indices of the last success before it and of the first one after it. */
+/** A period with no successful operations. `operations` holds the indices of the successes immediately before and after it. */
 interface Outage {
   readonly fromNs: number;
   readonly toNs: number;
@@ -71,7 +71,7 @@ function lengthNs({ fromNs, toNs }: Outage): number {
   return toNs - fromNs;
 }
 
-/** All times between successes, from the first invocation to the end of the history. Null if the operations have no times. */
+/** Returns all gaps between successes, from the first invocation to the end of the history. Returns null if the operations have no timestamps. */
 function outagesOf(history: readonly Operation[], successes: readonly Success[]): Outage[] | null {
   const first = history.find(({ process, time }) => process !== 'nemesis' && time !== undefined);
   const last = history.findLast(({ process, time }) => process !== 'nemesis' && time !== undefined);
@@ -107,7 +107,7 @@ function tooFew(ok: number, operations: number, minOkShare: number) {
   };
 }
 
-/** For each window of time: the share of successful operations among those invoked in it; null if there were none. */
+/** Returns the success rate of the operations invoked in each time window, or null for a window with no operations. */
 function sharesOf(pairs: readonly Pair[], windowNs: number): (number | null)[] {
   const counts: { operations: number; ok: number }[] = [];
   for (const pair of pairs) {
@@ -122,7 +122,7 @@ function sharesOf(pairs: readonly Pair[], windowNs: number): (number | null)[] {
   return Array.from(counts, (count) => (count === undefined ? null : count.ok / count.operations));
 }
 
-/** Time from the beginning and from the end of a fault to the next success; null if there was none. */
+/** Measures the time to the next success from both the start and the end of a fault. Each value is null if no success followed. */
 function recoveryFrom(fault: FaultRecord, successes: readonly Success[]) {
   const { nemesis, description, injectedTime, endTime } = fault;
   return {

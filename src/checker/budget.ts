@@ -1,15 +1,18 @@
-/** Limits of a search. If one is reached, the verdict is `unknown`. */
+/** Resource limits for a search. If any is reached, the verdict is `unknown`. */
 export interface Budget {
-  /** Whether the time is up. Called before each step of a model, so that slow models cannot exceed the limit. */
+  /** Whether the time limit has been reached. Called before each model step, so that a slow model cannot overrun the limit. */
   deadlineReached(): boolean;
-  /** The time limit in milliseconds, as messages state it. `deadlineReached` enforces the limit. */
+  /** The time limit in milliseconds, used only in messages. `deadlineReached` enforces it. */
   readonly timeMs?: number;
   readonly memoryBytes: number;
-  /** Memory limit in bytes for JavaScript objects; `memoryBytes` by default. It is separate because the JavaScript heap has its own limit. */
+  /**
+   * The memory limit for JavaScript objects, in bytes. Defaults to `memoryBytes`. It is a separate setting because the JavaScript heap has its own
+   * limit.
+   */
   readonly heapBytes?: number;
   /**
-   * Whether a search has done the maximum amount of work, after which it gives up. Unlike a time limit, this limit gives the same result on slow and
-   * fast machines. Called every few hundred steps of a search.
+   * Whether the search has used up its work allowance and must give up. Unlike a time limit, this gives the same result on slow and fast machines.
+   * Called every few hundred search steps.
    */
   workDone?(): boolean;
 }
@@ -18,7 +21,7 @@ export const unlimited: Budget = { deadlineReached: () => false, memoryBytes: Nu
 
 export type Exhausted = 'time' | 'memory';
 
-/** Thrown inside a search when a limit is reached. The search catches it and reports how far it came. */
+/** Thrown inside a search when a limit is reached. The search catches it and reports how far it got. */
 export class BudgetExceeded extends Error {
   override readonly name = 'BudgetExceeded';
   readonly reason: Exhausted;
@@ -29,13 +32,13 @@ export class BudgetExceeded extends Error {
   }
 }
 
-/** Says which limit was reached, such as `the time was up (limit: 1 s)`. */
+/** Describes the limit that was reached, such as `the time was up (limit: 1 s)`. */
 export function exhaustedInWords(reason: Exhausted, { timeMs, memoryBytes }: Budget): string {
   if (reason === 'memory') return `the memory was used up (limit: ${Math.round(memoryBytes / 1e6)} MB)`;
   return timeMs === undefined ? 'the time was up' : `the time was up (limit: ${timeMs / 1000} s)`;
 }
 
-/** Returns the result of `run`, or that of `gaveUp` if a limit is reached first. */
+/** Returns the result of `run`, or of `gaveUp` if a limit is reached first. */
 export function withinBudget<T>(run: () => T, gaveUp: (reason: Exhausted) => T): T {
   try {
     return run();
@@ -56,16 +59,13 @@ export function untilDeadline<Given extends readonly unknown[], Result>(
   };
 }
 
-/**
- * Returns the budget with an additional limit: a search gives up after it has checked the budget `looks` times. Searches check their budget every few
- * hundred steps.
- */
+/** Adds a work limit to `budget`: a search gives up after polling the budget `looks` times. Searches poll their budget every few hundred steps. */
 export function withLooks(budget: Budget, looks: number): Budget {
   let left = looks;
   return { ...budget, workDone: () => --left < 0 || budget.workDone?.() === true };
 }
 
-/** Whether a search must give up, because it has reached the limit of its time or of its work. Called every few hundred steps. */
+/** Whether a search has reached its time or work limit and must give up. Called every few hundred steps. */
 export function isWorkDone(budget: Budget): boolean {
   return budget.workDone?.() === true || budget.deadlineReached();
 }

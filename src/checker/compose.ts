@@ -8,8 +8,8 @@ import { type Anomaly, type CheckerResult, counted, Findings, mergeValidity, typ
 export type Checker = (history: readonly Operation[]) => CheckerResult;
 
 /**
- * Combines several checkers into one. The verdict is false if any is false, otherwise unknown if any is unknown.
- * `stats` has the result of each by name. A checker that throws counts as `unknown`.
+ * Combines several checkers into one. The verdict is false if any checker's verdict is false, and otherwise unknown if any is unknown. `stats` holds
+ * each checker's result by name. A checker that throws counts as `unknown`.
  */
 export function composed(checkers: Readonly<Record<string, Checker>>): Checker {
   return (history) => {
@@ -34,19 +34,18 @@ function merged(results: Readonly<Record<string, CheckerResult>>): CheckerResult
   };
 }
 
-/** A result without its anomalies, because the combined result lists them. */
+/** Strips the anomalies from a result, because the combined result already lists them. */
 function summaryOf({ valid, reason, stats }: CheckerResult): Readonly<Record<string, unknown>> {
   return { valid, reason, ...(stats === undefined ? {} : { stats }) };
 }
 
 /**
- * The result of a checker, or `unknown` if it throws. Only a UsageError is passed on, because malformed input has its
- * own exit status.
+ * Runs a checker and returns its result, or `unknown` if it throws. Only a UsageError is rethrown, because malformed input has its own exit status.
  */
 export function guarded(check: () => CheckerResult): CheckerResult {
   try {
     const result = check();
-    // Users may write a checker in JavaScript. Without types, it may return something else by mistake, such as a promise.
+    // A user's checker may be written in untyped JavaScript and accidentally return something other than a result, such as a promise.
     const wrong = wrongInResult(result);
     if (wrong !== null) throw new ChaosError('no-verdict', `the checker returned no verdict: ${wrong}`);
     return result;
@@ -57,21 +56,21 @@ export function guarded(check: () => CheckerResult): CheckerResult {
   }
 }
 
-/** The place where an error was thrown, such as ` at once.ts:31:20`; empty if unknown. */
+/** Returns the source location where an error was thrown, such as ` at once.ts:31:20`, or an empty string if it is unknown. */
 function placeOf(thrown: unknown): string {
   const stack = thrown instanceof Error ? (thrown.stack ?? '') : '';
   const place = /^ +at .*?([^\s/\\()]+:\d+:\d+)\)?$/m.exec(stack)?.[1];
   return place === undefined ? '' : ` at ${place}`;
 }
 
-/** Maximum number of keys whose results are listed, the invalid ones first. */
+/** The maximum number of per-key results to list. Invalid keys are listed first. */
 const listedKeys = 10;
 
 /**
- * Makes a checker that judges the operations of each key separately. Operations without a key, such as those of the nemesis, are judged with every
- * key. The verdict is false if it is false for any key, otherwise unknown if it is unknown for any key. A key without acknowledged operations cannot
- * have lost anything, so its verdict `unknown` is ignored, unless all keys are like that. Anomalies name their key, and operations keep their
- * indices. A history without keys is judged as a whole.
+ * Creates a checker that checks each key's operations separately. Operations without a key, such as nemesis operations, are included in every key's
+ * history. The verdict is false if it is false for any key, and otherwise unknown if it is unknown for any key. A key with no acknowledged operations
+ * cannot have lost anything, so an `unknown` verdict for such a key is ignored unless that would leave no keys. Anomalies name their key, and
+ * operations keep their original indices. A history without keys is checked as a whole.
  */
 export function independently(checker: Checker): Checker {
   return (history) => {
@@ -94,10 +93,10 @@ function isAcknowledgement({ process, type, f }: Operation): boolean {
 
 type Key = string | number;
 
-/** Splits a history by key. The keys come in the order of their first operations. */
+/** Splits a history by key. Keys are ordered by their first operation. */
 export function splitByKey(history: readonly Operation[]): Map<Key, Operation[]> {
   const parts = new Map<Key, Operation[]>();
-  /** For each key: how many of the operations without a key were already added to its history. */
+  /** The number of keyless operations already added to each key's history. */
   const filled = new Map<Key, number>();
   const keyless: Operation[] = [];
   for (const operation of history) {
@@ -115,7 +114,7 @@ export function splitByKey(history: readonly Operation[]): Map<Key, Operation[]>
   return parts;
 }
 
-/** Combines the results of all keys. `idle`: keys without acknowledged operations. */
+/** Combines the per-key results. `idle` holds the keys with no acknowledged operations. */
 function together(results: ReadonlyMap<Key, CheckerResult>, idle: ReadonlySet<Key>): CheckerResult {
   const all = [...results];
   const telling = all.filter(([key, result]) => result.valid !== 'unknown' || !idle.has(key));
@@ -142,7 +141,7 @@ function together(results: ReadonlyMap<Key, CheckerResult>, idle: ReadonlySet<Ke
   };
 }
 
-/** For each verdict: its place in the order in which results are listed. */
+/** The sort order of verdicts when results are listed. */
 const rank = { false: 0, unknown: 1, true: 2 } as const;
 
 function onKey(key: Key, anomaly: Anomaly): Anomaly {

@@ -2,30 +2,31 @@ import type { Operation } from '../history/operation.ts';
 import { type Anomaly, type CheckerResult, counted, enumeration, lastLineOf } from './verdict.ts';
 
 /**
- * Why a process ended without a fault:
- * - `itself`: it exited or crashed.
- * - `memory-limit`: the kernel killed it because it exceeded the memory limit of its container.
+ * Why a process exited when no fault was responsible:
+ * - `itself`: it exited or crashed on its own.
+ * - `memory-limit`: the kernel killed it for exceeding its container's memory limit.
  * - `machine-memory`: the kernel killed it because the machine ran out of memory.
- * - `operator`: somebody stopped, killed or removed the container with a command.
- * - `unknown-signal`: SIGKILL from an unknown source.
+ * - `operator`: someone ran a command that stopped, killed or removed the container.
+ * - `unknown-signal`: it received SIGKILL from an unknown source.
  */
 export type ExitCause = 'itself' | 'memory-limit' | 'machine-memory' | 'operator' | 'unknown-signal';
 
-/** The value of the nemesis's operation `node-crash`: a node's process ended without a fault. */
+/** The value of a `node-crash` nemesis operation, which records a node exit that was not caused by a fault. */
 export interface NodeCrashValue {
   readonly node: string;
-  /** Why the process ended; `itself` if absent. */
+  /** Why the process exited. Defaults to `itself`. */
   readonly cause?: ExitCause;
   readonly exitCode: number | null;
   /** The last lines that the process printed. */
   readonly output: string;
-  /** Number of restarts in a row, including the one that followed this crash. Absent if the node was not restarted. */
+  /** The number of consecutive restarts, including the one after this crash. Absent if the node was not restarted. */
   readonly restart?: number;
 }
 
 /**
- * Checks that no node ended without a fault. A node that crashes or exceeds its memory limit makes the run invalid, even if the other nodes make up
- * for it, unless the system relies on a supervisor that restarted it. If the machine or a person ended the node, the verdict is `unknown`.
+ * Checks that no node exited except as a result of a fault. A node that crashes or exceeds its memory limit makes the run invalid, even if the other
+ * nodes compensate. The exception is a system that relies on a supervisor, provided that the node was restarted. If the machine or a person killed
+ * the node, the verdict is `unknown`.
  */
 export function checkCrashes(history: readonly Operation[]): CheckerResult {
   const ends = history.filter(({ f, type, process }) => process === 'nemesis' && f === 'node-crash' && type === 'info');
@@ -58,7 +59,7 @@ export function checkCrashes(history: readonly Operation[]): CheckerResult {
   return { valid: true, reason: `${times} (${enumeration([...new Set(restarted)].sort())})`, anomalies };
 }
 
-/** Describes a crash. Quotes the last line of output, unless the kernel ended the process. */
+/** Describes a crash. Quotes the last line of output, unless the kernel killed the process. */
 function crashInWords({ node, cause, exitCode, output }: NodeCrashValue): string {
   if (cause === 'memory-limit') {
     return `The kernel ended the process of ${node}, which used more memory than its container may have.`;
@@ -68,7 +69,7 @@ function crashInWords({ node, cause, exitCode, output }: NodeCrashValue): string
   return `The process of ${node} ended by itself${code}${line === null ? '. It printed nothing' : `: ${line}`}.`;
 }
 
-/** The outside cause of a process's end, in words; null if the node itself is to blame. */
+/** Describes the external cause of a process exit, or returns null if the node itself is to blame. */
 export function outsideCulprit(cause: ExitCause): string | null {
   switch (cause) {
     case 'itself':

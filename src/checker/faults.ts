@@ -3,16 +3,14 @@ import { type Operation, type Pair, pairOperations } from '../history/operation.
 import type { FaultRecord } from './verdict.ts';
 
 /**
- * Reads the faults from a history. For each fault, the nemesis `X` records two calls with the same `fault` in their
- * values:
- * - `start-X` with `{"fault","description","leavesQuorum","hit","hub","leader","nodeCount","target"}`. It completes
- *   with `{"fault","evidence","effective"}` when the fault is in force.
- * - `stop-X` with `{"fault"}`. It completes in the same way when the fault is undone, or with `"stillInForce":true` if
- *   that failed.
+ * Extracts the faults from a history. For each fault, a nemesis named `X` records two calls whose values share the same `fault` field:
+ * - `start-X` is invoked with `{"fault","description","leavesQuorum","hit","hub","leader","nodeCount","target"}`. It completes with
+ *   `{"fault","evidence","effective"}` once the fault is active.
+ * - `stop-X` is invoked with `{"fault"}`. It completes with the same fields as `start-X` once the fault is healed, or with `"stillInForce":true` if
+ *   healing failed.
  *
- * Faults may overlap. A fault took effect if either completion says so, because some evidence exists only during the
- * fault and some only afterwards. A fault without a completion of `start-X` took no effect, and one that was never
- * undone has no end.
+ * Faults may overlap. A fault took effect if either completion says so, because some evidence is only available during the fault and some only
+ * afterwards. A fault whose `start-X` never completed counts as ineffective. A fault that was never healed has no end time.
  */
 export function faultsOf(history: readonly Operation[]): FaultRecord[] {
   const starts = new Map<string, Pair>();
@@ -21,14 +19,14 @@ export function faultsOf(history: readonly Operation[]): FaultRecord[] {
     const { process, f } = pair.invocation;
     if (process !== 'nemesis') continue;
     const name = nameOf(pair.invocation);
-    // A nemesis may try several times to undo a fault. The last `stop-` operation counts, unless only an earlier one has succeeded.
+    // A nemesis may make several attempts to heal a fault. Use the last successful `stop-` operation, or the last attempt if none succeeded.
     if (f.startsWith('start-') && !starts.has(name)) starts.set(name, pair);
     if (f.startsWith('stop-') && (hasEnded(pair) || !hasEnded(stops.get(name)))) stops.set(name, pair);
   }
   return [...starts].map(([name, start]) => faultOf(start, stops.get(name) ?? null));
 }
 
-/** Describes whether a fault took effect. The run may have ended before that was known. */
+/** Describes whether a fault took effect, or reports that the run ended too early to tell. */
 export function effectInWords({ effective, injectedTime, endTime }: FaultRecord): string {
   if (effective) return 'effective';
   const isCutOff = injectedTime === undefined && endTime === undefined;
@@ -61,7 +59,7 @@ function faultOf(start: Pair, lastStop: Pair | null): FaultRecord {
   };
 }
 
-/** Whether this attempt has undone its fault. */
+/** Whether this `stop-` operation healed its fault. */
 function hasEnded(stop: Pair | undefined): boolean {
   return stop?.completion != null && recordOf(stop.completion.value)['stillInForce'] !== true;
 }
@@ -76,7 +74,7 @@ function seenBy(completion: Operation | null): { readonly evidence: readonly str
   };
 }
 
-/** The name that connects the operations of a fault. Histories from other tools may only have the name of the nemesis. */
+/** Returns the name that links a fault's operations. Falls back to the nemesis name, which may be all that histories from other tools provide. */
 function nameOf({ f, value }: Operation): string {
   const { fault } = recordOf(value);
   return typeof fault === 'string' ? fault : f.slice(f.indexOf('-') + 1);

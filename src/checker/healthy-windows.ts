@@ -3,18 +3,18 @@ import type { Operation } from '../history/operation.ts';
 import { faultsOf } from './faults.ts';
 import type { FaultRecord } from './verdict.ts';
 
-/** A time during which the same faults were in force and a majority of the nodes was healthy. */
+/** An interval during which the set of active faults did not change and a majority of nodes were healthy. */
 export interface HealthyWindow {
   readonly beginNs: number;
   readonly endNs: number;
   readonly faults: readonly FaultRecord[];
-  /** The nodes that the faults affect. All others are healthy. */
+  /** The nodes affected by the active faults. All other nodes are healthy. */
   readonly hit: ReadonlySet<string>;
 }
 
 /**
- * All healthy windows of at least `shortestNs`, from the first operation of a client until all faults are undone. Times
- * while a fault is being injected or undone belong to no window, because its effect is uncertain then.
+ * Returns all healthy windows that last at least `shortestNs`, from the first client operation until all faults are healed. Periods in which a fault
+ * is being injected or healed are excluded, because the fault's effect is uncertain during them.
  */
 export function healthyWindows(history: readonly Operation[], shortestNs: number): HealthyWindow[] {
   const faults = faultsOf(history);
@@ -36,8 +36,7 @@ export function healthyWindows(history: readonly Operation[], shortestNs: number
 }
 
 /**
- * Name of an operation of the nemesis that ends when each node has served a client. Before that, the system may take
- * any time to start.
+ * The name of the nemesis operation that completes once every node has served a client. Until then, the system may take arbitrarily long to start.
  */
 export const firstOperations = 'first-operations';
 
@@ -48,8 +47,8 @@ function timeUnderLoad(history: readonly Operation[]): { readonly beginNs: numbe
     : history.find(({ process }) => process !== 'nemesis');
   const isOver = ({ f, process, index, type, value }: Operation): boolean => {
     if (process !== 'nemesis') return false;
-    // A crash ends the time under load, because the history does not show which nodes are healthy afterwards. A crash before the load does not count
-    // if the node was restarted.
+    // A crash ends the period under load, because the history does not show which nodes are healthy afterwards. A crash before the load starts is
+    // ignored if the node was restarted.
     const isUpAgain = recordOf(value)['restart'] !== undefined && index < (first?.index ?? 0);
     return f === 'recovery' || (f === 'node-crash' && type === 'info' && !isUpAgain);
   };
@@ -58,8 +57,8 @@ function timeUnderLoad(history: readonly Operation[]): { readonly beginNs: numbe
 }
 
 /**
- * Whether a majority of the nodes can work while all these faults are in force. Even if each fault alone leaves such a majority, several together may
- * not: they may affect too many nodes, or the node that connects the others.
+ * Whether a majority of nodes can make progress while all of these faults are active. Faults that each leave a quorum may not leave one in
+ * combination: they may affect too many nodes, or the hub that connects the other nodes.
  */
 function leaveQuorumTogether(faults: readonly FaultRecord[]): boolean {
   const hit = nodesHit(faults);
@@ -67,8 +66,8 @@ function leaveQuorumTogether(faults: readonly FaultRecord[]): boolean {
   const nodeCount = Math.max(0, ...faults.map((fault) => fault.nodeCount ?? 0));
   if (!faults.every((fault) => fault.leavesQuorum)) return false;
   if (hubs.size > 1 || [...hubs].some((hub) => hit.has(hub))) return false;
-  // The hub is the only node that connects the others. It may lack entries that a leader on one side has committed. If that leader dies, the nodes
-  // that have these entries do not vote for the hub.
+  // The hub is the only link between the other nodes. It may lack entries that a leader on one side has committed. If that leader dies, the nodes
+  // that hold those entries will not vote for the hub.
   if (hubs.size > 0 && faults.filter((fault) => (fault.hit ?? []).length > 0).length > 1) return false;
   return nodeCount === 0 || nodeCount - hit.size > nodeCount / 2;
 }

@@ -1,9 +1,9 @@
-/** A growing list of 32-bit integers. */
+/** A growable list of 32-bit integers. */
 export class IntList {
   #items: Int32Array<ArrayBuffer>;
   #length = 0;
 
-  /** `capacity`: number of items before it must grow. */
+  /** Creates an empty list with room for `capacity` items. */
   constructor(capacity = 16) {
     this.#items = new Int32Array(Math.max(1, capacity));
   }
@@ -43,7 +43,7 @@ export class IntList {
     this.#items[index] = item;
   }
 
-  /** All items, without a copy. Valid until the next push. */
+  /** Returns a view of the items without copying them. The view is valid until the next push. */
   view(): Int32Array {
     return this.#items.subarray(0, this.#length);
   }

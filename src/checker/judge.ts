@@ -16,8 +16,8 @@ import {
 } from './verdict.ts';
 
 /**
- * Judges a history by several checkers, and adds `guards`, which reports histories that test nothing. A checker that
- * throws counts as `unknown`. `machine`: the load of the machine, which may explain an unknown verdict.
+ * Runs several checkers on a history, plus the `guards` checker, which flags histories that test nothing. A checker that throws yields `unknown`.
+ * `machine` describes the load on the host, which may explain an unknown verdict.
  */
 export function judge(
   history: readonly Operation[],
@@ -32,16 +32,16 @@ export function judge(
 /** A checker that reads the operations once, in order. */
 export type OnePassChecker = (history: Iterable<Operation>) => CheckerResult;
 
-/** Like `judge`, for one checker that reads the history once, so that the history need not be kept in memory. */
+/** Like `judge`, but runs a single one-pass checker, so the history does not have to be kept in memory. */
 export function judgeInOnePass(history: Iterable<Operation>, name: string, checker: OnePassChecker): Results {
   const passing = new Passing(history);
   const result = guarded(() => checker(passing));
-  // If the checker failed early, the rest of the history is still read for its faults and counts.
+  // If the checker failed early, read the rest of the history anyway to collect its faults and statistics.
   passing.finish();
   return together({ [name]: result }, passing.overview);
 }
 
-/** Passes on the operations of a history one by one, and adds each of them to an `Overview`. */
+/** Yields a history's operations one at a time, and adds each to an `Overview`. */
 class Passing implements Iterable<Operation> {
   readonly overview = new Overview();
   readonly #source: Iterator<Operation>;
@@ -50,7 +50,7 @@ class Passing implements Iterable<Operation> {
     this.#source = history[Symbol.iterator]();
   }
 
-  /** Returns an iterator over the operations that were not read yet. Reading can thus continue after a loop has ended early. */
+  /** Returns an iterator over the remaining operations, so iteration can resume after a loop exits early. */
   [Symbol.iterator](): Iterator<Operation> {
     return { next: () => this.#next() };
   }
@@ -92,8 +92,8 @@ function together(
 }
 
 /**
- * Adds the client's error to each anomaly that involves a refused operation, which had no effect according to the client. If the client is wrong
- * about that, the system may be correct.
+ * Appends the client's error to each anomaly that involves a refused operation. The client claims that such an operation had no effect. If that claim
+ * is wrong, the system itself may be correct.
  */
 function withRefusals(result: CheckerResult, overview: Overview): CheckerResult {
   const anomalies = result.anomalies.map((anomaly) => {
@@ -105,7 +105,7 @@ function withRefusals(result: CheckerResult, overview: Overview): CheckerResult 
 
 const longestError = 160;
 
-/** Describes the first refused operation among those of an anomaly; empty if there is none. */
+/** Describes the first refused operation in an anomaly. Returns an empty string if there is none. */
 function refusalInWords({ operations }: Anomaly, { refusals }: Overview): string {
   const refused = operations.find((index) => refusals.has(index));
   const refusal = refused === undefined ? undefined : refusals.get(refused);
@@ -117,7 +117,7 @@ function refusalInWords({ operations }: Anomaly, { refusals }: Overview): string
   return `${name} was refused${by} with ${quoted}, or the client is wrong to call that a refusal.`;
 }
 
-/** The reasons of a valid verdict, one sentence for each checker. Promises to clients come before rules of the protocol. */
+/** Returns the reasons for a valid verdict, one sentence per checker. Client-facing guarantees are listed before protocol rules. */
 export function established({ protocol, ...others }: Readonly<Record<string, CheckerResult>>): readonly string[] {
   const inOrder = [...Object.values(others), ...(protocol === undefined ? [] : [protocol])];
   return inOrder.map(({ reason }) => asSentence(reason));
@@ -142,7 +142,7 @@ function summaryOf(
       const counts = countsOf(deciding.map(([, result]) => result));
       const loss = lossInWords(counts.get('lost') ?? 0, acknowledgedWritesOf(results), overview);
       const total = loss !== '' && counts.size === 1 ? '' : `${anomaliesInWords(counts)}.`;
-      // A broken rule of the protocol comes first, because it may have caused all other anomalies.
+      // A protocol violation is listed first, because it may have caused all the other anomalies.
       const cause = results['protocol']?.anomalies[0]?.sentence;
       const anomalies = deciding.flatMap(([, result]) => result.anomalies);
       const first = (loss === '' ? undefined : anomalies.find(({ kind }) => kind === 'lost')) ?? anomalies[0];
@@ -154,17 +154,17 @@ function summaryOf(
   }
 }
 
-/** Returns the first sentence of an anomaly's description, for the summary. The list of anomalies contains the whole description. */
+/** Returns the first sentence of an anomaly's description, for use in the summary. The anomaly list has the full description. */
 function beginning(sentences: string): string {
   return sentences.split(/(?<=\.) (?=[A-Z])/)[0] ?? '';
 }
 
-/** Number of acknowledged writes of transactions. */
+/** Returns the number of acknowledged transactional writes. */
 function acknowledgedWritesOf(results: Readonly<Record<string, CheckerResult>>): number {
   return Object.values(results).reduce((sum, { stats }) => sum + Number(stats?.['acknowledgedWrites'] ?? 0), 0);
 }
 
-/** The share of acknowledged writes that were lost, as a sentence; empty if none were. */
+/** Returns a sentence stating what percentage of acknowledged writes were lost, or an empty string if none were. */
 function lossInWords(lost: number, ofTransactions: number, overview: Overview): string {
   const acknowledged = ofTransactions + overview.acknowledged;
   if (lost === 0 || lost > acknowledged) return '';
@@ -175,7 +175,7 @@ function lossInWords(lost: number, ofTransactions: number, overview: Overview): 
   return `${subject} were lost (${lost} of ${acknowledged}${of}).`;
 }
 
-/** Number of anomalies by kind, including those that are not listed. */
+/** Counts anomalies by kind, including unlisted ones. */
 function countsOf(results: readonly CheckerResult[]): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
   const count = (kind: string, more: number): void => void counts.set(kind, (counts.get(kind) ?? 0) + more);
@@ -186,7 +186,7 @@ function countsOf(results: readonly CheckerResult[]): ReadonlyMap<string, number
   return counts;
 }
 
-/** Counts anomalies in words, such as `3 anomalies (2 lost, 1 reordered)`. */
+/** Formats anomaly counts, such as `3 anomalies (2 lost, 1 reordered)`. */
 function anomaliesInWords(counts: ReadonlyMap<string, number>): string {
   const total = [...counts.values()].reduce((sum, more) => sum + more, 0);
   const kinds = [...counts].map(([kind, number]) => `${number} ${kind}`).join(', ');
@@ -194,14 +194,14 @@ function anomaliesInWords(counts: ReadonlyMap<string, number>): string {
 }
 
 /**
- * Guards against histories that test nothing. The verdict is `unknown` if no operation succeeded before all faults were
- * undone, or if no fault took effect. A single fault without effect is only mentioned.
+ * Guards against histories that test nothing. The verdict is `unknown` if no operation succeeded before all faults were healed, or if no fault took
+ * effect. Otherwise, ineffective faults are mentioned but do not change the verdict.
  */
 export function checkGuards(history: readonly Operation[], faults: readonly FaultRecord[]): CheckerResult {
   return judgeGuards(overviewOf(history), faults);
 }
 
-/** Like `checkGuards`, for a history that was already read. */
+/** Like `checkGuards`, but for a history that has already been read. */
 function judgeGuards(overview: Overview, faults: readonly FaultRecord[]): CheckerResult {
   const effective = faults.filter((fault) => fault.effective);
   const withoutEffect = faults
@@ -220,7 +220,7 @@ function judgeGuards(overview: Overview, faults: readonly FaultRecord[]): Checke
   return result(true, `${succeeded} of ${attempted} operations succeeded${idle}`);
 }
 
-/** Whether the history describes the effect of a fault. Histories from other tools only say that there was one. */
+/** Whether the history records a fault's effect. Histories from other tools only record that a fault occurred. */
 function isDescribed({ operations }: FaultRecord, { nemesis }: Overview): boolean {
   const value = nemesis.get(operations[0] ?? 0)?.value;
   return typeof value === 'object' && value !== null && 'fault' in value;

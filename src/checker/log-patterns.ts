@@ -1,6 +1,6 @@
 import { type Anomaly, type CheckerResult, counted, Findings } from './verdict.ts';
 
-/** The output or the log of a node. */
+/** A node's output or log file. */
 export interface NodeLog {
   readonly node: string;
   /** The name of the file or stream, such as `stdout`. */
@@ -8,28 +8,28 @@ export interface NodeLog {
   readonly lines: Iterable<string>;
 }
 
-/** A pattern for lines that must not be in a log. */
+/** A pattern for lines that must not appear in a log. */
 export interface LogPattern {
-  /** The kind of the anomaly: `crash`, `assertion`, ... */
+  /** The kind of anomaly to report, such as `crash` or `assertion`. */
   readonly kind: string;
-  /** A regular expression that matches a part of the line. A text is compiled with the flag `u`. */
+  /** A regular expression that may match anywhere in the line. A string is compiled with the `u` flag. */
   readonly pattern: string | RegExp;
-  /** A regular expression for lines that are harmless although `pattern` matches them. */
+  /** A regular expression for lines that match `pattern` but are harmless. */
   readonly except?: string | RegExp;
 }
 
-/** Messages of crashing programs. Killed programs print none of them. */
+/** Patterns for messages that programs print when they crash. A program that is merely killed prints none of them. */
 export const crashPatterns: readonly LogPattern[] = [
   { kind: 'crash', pattern: String.raw`\bpanic(ked)?\b(:| at )|^thread '.*' panicked|\bPANIC: |"level":"d?panic"` },
   { kind: 'crash', pattern: String.raw`\b(SIGSEGV|SIGABRT|SIGBUS|[Ss]egmentation fault|core dumped)\b` },
   { kind: 'crash', pattern: String.raw`^\s*(Uncaught|Unhandled) |unhandledRejection|Unhandled exception` },
-  // Messages of Go, the JVM, C++, Redis and its forks, MariaDB and MySQL.
+  // Messages from Go, the JVM, C++, Redis and its forks, MariaDB and MySQL.
   { kind: 'crash', pattern: '^fatal error: |fatal error has been detected by the Java Runtime' },
   { kind: 'crash', pattern: String.raw`\bterminate called (after|without)|^libc\+\+abi: terminating` },
   { kind: 'crash', pattern: String.raw`\bBUG REPORT START\b|\bcrashed by signal\b|\b(mysqld|mariadbd) got signal \d` },
   { kind: 'out-of-memory', pattern: 'OutOfMemoryError|[Oo]ut of memory|heap limit|std::bad_alloc' },
   { kind: 'assertion', pattern: String.raw`\bAssertion(Error| failed|Failed| failure)|\bassertion failed|INVARIANT` },
-  // Messages of PostgreSQL, before and since version 16, and of MongoDB.
+  // Messages from PostgreSQL (the wording changed in version 16) and MongoDB.
   { kind: 'assertion', pattern: String.raw`\bTRAP: (FailedAssertion|failed Assert)|\b[Ii]nvariant failure\b` },
   { kind: 'memory-error', pattern: String.raw`\b(Address|Leak|Memory|Thread|UndefinedBehavior)Sanitizer:` },
   { kind: 'memory-error', pattern: String.raw`stack smashing detected|double free or corruption|(free|malloc)\(\): ` },
@@ -37,22 +37,22 @@ export const crashPatterns: readonly LogPattern[] = [
   {
     kind: 'corruption',
     pattern: String.raw`\b(data|log|WAL|snapshot) (is )?corrupt(ed)?\b|[Cc]hecksum mismatch`,
-    // PostgreSQL prints this sentence whenever it is killed during recovery.
+    // PostgreSQL prints this message whenever it is killed during recovery.
     except: 'This probably means that some data is corrupted',
   },
   { kind: 'corruption', pattern: String.raw`\bpage verification failed\b` },
 ];
 
 /**
- * The value of the nemesis's operation `node-logs` at the end of a run: the lines that match patterns. So a run can be
- * judged from its history alone.
+ * The value of the `node-logs` nemesis operation, which records the matching log lines at the end of a run. This allows a run to be checked from its
+ * history alone.
  */
 export interface NodeLogsValue {
   readonly logs: number;
   readonly lines: number;
   /** The first matching lines of each kind. */
   readonly failing: readonly FailingLine[];
-  /** Number of further matching lines, by kind. */
+  /** The number of matching lines omitted from `failing`, by kind. */
   readonly unlisted: Readonly<Record<string, number>>;
 }
 
@@ -86,8 +86,8 @@ export function searchLogs(
     let number = 0;
     for (const line of lines) {
       number++;
-      // The first pattern that matches a line determines the kind of its anomaly. `search` is used because it ignores the property `lastIndex` of a
-      // regular expression, unlike `test`.
+      // The first matching pattern determines the kind of anomaly. Use `search` rather than `test`, because `search` ignores a regular expression's
+      // `lastIndex`.
       const match = compiled.find(
         ({ pattern, except }) => line.search(pattern) >= 0 && (except === null || line.search(except) < 0),
       );
@@ -102,14 +102,14 @@ export function searchLogs(
   return { ...total, failing, unlisted };
 }
 
-/** Checks logs without a history. Empty logs give `unknown`. */
+/** Checks logs on their own, without a history. The verdict is `unknown` if the logs are empty. */
 export function checkLogs(logs: Iterable<NodeLog>, patterns: readonly LogPattern[] = crashPatterns): CheckerResult {
   const found = searchLogs(logs, patterns);
   const result = judgeLogs(found);
   return found.lines > 0 ? result : { ...result, valid: 'unknown' };
 }
 
-/** Checks the logs of the nodes in a run. Empty logs are valid here, because other checkers judge the run as well. */
+/** Checks the node logs from a run. Empty logs are valid here, because the run is also covered by other checkers. */
 export function judgeLogs({ logs, lines, failing, unlisted }: NodeLogsValue): CheckerResult {
   const findings = new Findings();
   findings.addAll({ anomalies: failing.map((found) => ({ kind: found.kind, ...anomalyOf(found) })), unlisted });

@@ -2,20 +2,17 @@ import { type Operation, pairOperations } from '../history/operation.ts';
 import { enumeration } from './verdict.ts';
 
 /**
- * The completion of the nemesis's operation `machine-load`: the worst delays since its invocation. Runs in real time
- * record these operations continuously. On virtual time there are no delays.
+ * The completion value of the `machine-load` nemesis operation: the worst delays since the operation was invoked. Real-time runs record these
+ * operations continuously. Runs in virtual time have no delays.
  */
 export interface MachineLoadValue {
-  /** Worst delay of a timer in milliseconds, in the `controller` and on the machine of each node. */
+  /** The worst timer delay in milliseconds, for the `controller` and for each node's machine. */
   readonly timersLateMs: Readonly<Record<string, number>>;
-  /**
-   * By node: time in milliseconds during which it waited for a processor. Nodes for which the kernel does not tell are
-   * missing.
-   */
+  /** The time that each node spent waiting for a CPU, in milliseconds. A node is omitted if the kernel does not report this. */
   readonly processorWaitMs: Readonly<Record<string, number>>;
-  /** By node: duration of a small synced write to the disk of its machine, in milliseconds. */
+  /** The latency of a small synced disk write on each node's machine, in milliseconds. */
   readonly diskWriteMs: Readonly<Record<string, number>>;
-  /** Share of the time during which processes waited for each resource (Linux PSI); null if the kernel does not tell. */
+  /** The percentage of time that processes were stalled on each resource (Linux PSI), or null if the kernel does not report it. */
   readonly pressurePercent: Readonly<Record<'cpu' | 'io' | 'memory', number>> | null;
 }
 
@@ -24,11 +21,11 @@ export interface Tolerance {
   readonly nodesMs: number;
   readonly controllerMs: number;
   /**
-   * Delay in milliseconds above which all operations are assumed to slow down, in proportion to the delay. Absent if the time-outs of the nodes are
-   * known, because nodes then tolerate delays up to `nodesMs`.
+   * The delay in milliseconds above which all operations are assumed to slow down in proportion to the delay. Omitted if the nodes' timeouts are
+   * known, because in that case nodes tolerate delays of up to `nodesMs`.
    */
   readonly slowedFromMs?: number;
-  /** Advice to users whose machine had longer delays, in sentences. */
+  /** Advice shown to users whose machine exceeded these limits, written as full sentences. */
   readonly remedy: string;
 }
 
@@ -39,21 +36,21 @@ interface Stretch {
   readonly endNs: number;
   readonly load: Delays;
   /**
-   * Share of this stretch of time that counts as lost because the machine was too busy, from 0 to 1. It is 1 if a delay was longer than tolerated.
+   * The fraction of this interval, from 0 to 1, that counts as lost because the machine was overloaded. It is 1 if any delay exceeded the tolerance.
    */
   readonly lost: number;
 }
 
 /**
- * The time that a run lost because the machine was too busy. It excuses a lack of progress, but never a broken promise:
- * a correct system keeps its promises however slow the machine is.
+ * Tracks the time that a run lost because the machine was overloaded. Lost time excuses a lack of progress, but never a safety violation: a correct
+ * system upholds its guarantees no matter how slow the machine is.
  */
 export class MachineLoad {
   readonly #tolerance: Tolerance;
-  /** The times during which the machine was too busy. */
+  /** The intervals during which the machine was overloaded. */
   readonly #busy: readonly Stretch[];
 
-  /** `operations`: the operations of a history. Only those with the name `machine-load` count. */
+  /** Reads the `machine-load` operations from a history and ignores all others. */
   constructor(operations: Iterable<Operation>, tolerance: Tolerance) {
     this.#tolerance = tolerance;
     const measured = pairOperations([...operations].filter(({ f }) => f === 'machine-load'));
@@ -65,7 +62,7 @@ export class MachineLoad {
     });
   }
 
-  /** Time that the run lost in this interval, in nanoseconds; 0 if nothing was measured. */
+  /** Returns the time that the run lost in this interval, in nanoseconds, or 0 if nothing was measured. */
   lostNs(fromNs = 0, untilNs = Number.POSITIVE_INFINITY): number {
     return this.#busy
       .filter(({ beginNs, endNs }) => beginNs < untilNs && fromNs < endNs)
@@ -75,7 +72,7 @@ export class MachineLoad {
       );
   }
 
-  /** The resources that were too slow, with figures and advice. Null if none was, or nothing was measured. */
+  /** Describes which resources were too slow, with measurements and advice. Returns null if none were, or if nothing was measured. */
   inWords(): string | null {
     if (this.#busy.length === 0) return null;
     const loads = this.#busy.map(({ load }) => load);
@@ -95,7 +92,7 @@ export class MachineLoad {
 
 type Figures = Readonly<Record<string, number>>;
 
-/** Parses measured delays. Null for invalid values, because anybody may have written the history. */
+/** Parses measured delays. Returns null for invalid values, because the history may come from any source. */
 function delaysIn(value: unknown): Delays | null {
   const { timersLateMs, processorWaitMs, diskWriteMs } = (value ?? {}) as Partial<Record<keyof Delays, unknown>>;
   const areFigures = isFigures(timersLateMs) && isFigures(processorWaitMs) && isFigures(diskWriteMs);
@@ -106,7 +103,10 @@ function isFigures(value: unknown): value is Figures {
   return typeof value === 'object' && value !== null && Object.values(value).every(Number.isFinite);
 }
 
-/** Share of a measured time that counts as lost because the machine was too busy, from 0 to 1. It depends on the longest delay. */
+/**
+ * Returns the fraction of a measurement interval, from 0 to 1, that counts as lost because the machine was overloaded. The fraction depends on the
+ * longest delay.
+ */
 export function lostShare(load: Delays, tolerance: Tolerance): number {
   const { nodesMs, controllerMs, slowedFromMs = Number.POSITIVE_INFINITY } = tolerance;
   const { controller = 0, ...besideNodes } = load.timersLateMs;
@@ -116,7 +116,7 @@ export function lostShare(load: Delays, tolerance: Tolerance): number {
   return Math.max(0, 1 - slowedFromMs / worstMs);
 }
 
-/** Describes the greatest delay above its limit, with the node that had it; empty if there is none. */
+/** Describes the longest delay that exceeded its limit, and names the affected node. Returns an empty list if there is none. */
 function delayInWords(words: string, loads: readonly Figures[], limitOf: (who: string) => number): string[] {
   const beyond = loads.flatMap(Object.entries<number>).filter(([who, delayMs]) => delayMs > limitOf(who));
   const [worst] = beyond.toSorted(([, a], [, b]) => b - a);

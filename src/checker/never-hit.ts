@@ -3,7 +3,7 @@ import { isBoolean, isNumber, isText, isTexts, recordOf } from '../base/value-ch
 import type { Operation } from '../history/operation.ts';
 import { enumeration, type FaultRecord } from './verdict.ts';
 
-/** For each kind of fault: words for its effect on a node. For other kinds, `hit by NAME` is used. */
+/** The phrase that describes each fault kind's effect on a node. Other kinds use `hit by NAME`. */
 const participles: Readonly<Record<string, string>> = {
   partition: 'cut off',
   pause: 'paused',
@@ -11,25 +11,25 @@ const participles: Readonly<Record<string, string>> = {
   membership: 'left out',
 };
 
-/** The completion of the nemesis's operation `node-role`: the role that a node reports, recorded whenever it changes. */
+/** The completion value of the `node-role` nemesis operation, which is recorded whenever a node's reported role changes. */
 export interface NodeRole {
   readonly node: string;
-  /** `silent`: the node does not answer. */
+  /** `silent` means that the node is not responding. */
   readonly role: 'leader' | 'follower' | 'silent';
-  /** The term of the node. Null if the system has no terms. */
+  /** The node's term, or null if the system has no terms. */
   readonly term: number | null;
 }
 
-/** Name of an operation of the nemesis that lists the connections that the nodes have opened (`NodeConnection`). */
+/** The name of the nemesis operation that lists the connections opened by the nodes (see `NodeConnection`). */
 export const connectionsSeen = 'connections';
 
-/** A connection that the node `from` has opened to a port of another machine. */
+/** A connection from the node `from` to a port on another machine. */
 export interface NodeConnection {
   readonly from: string;
   /** The name of a node, or the name or address of another machine. */
   readonly to: string;
   readonly port: number;
-  /** Whether `to` is no node. Faults cannot touch such a connection. */
+  /** Whether `to` is outside the cluster. Faults cannot affect such a connection. */
   readonly isOutside: boolean;
 }
 
@@ -45,12 +45,12 @@ function isConnection(value: unknown): value is NodeConnection {
   return isText(from) && isText(to) && isNumber(port) && isBoolean(isOutside);
 }
 
-/** Name of an operation of the nemesis that lists what the run did not try, because the cluster cannot do it. */
+/** The name of the nemesis operation that lists what the run skipped because the cluster does not support it. */
 export const notTried = 'not-tried';
 
 /**
- * Describes what the faults of a run did not cover: kinds of faults that took no effect, leaders and nodes that no
- * effective fault of a kind hit, and links that none could cut. `nemeses`: the requested kinds.
+ * Describes the gaps in a run's fault coverage: fault kinds that never took effect, leaders and nodes that were never hit by an effective fault of a
+ * given kind, and links that no fault could cut. `nemeses` lists the requested fault kinds.
  */
 export function neverHit(
   nemeses: readonly string[],
@@ -61,8 +61,8 @@ export function neverHit(
   const leaderships = leadershipsIn(history);
   const isLeaderKnown = leaderships.length > 0 || faults.some(({ leader }) => typeof leader === 'string');
   const wasLeaderAsked = faults.some(({ leader }) => leader !== undefined);
-  // Whether a fault hit the leader. The nemesis may have recorded no leader, or an outdated one. Its record is therefore used only if no node
-  // reported that it led.
+  // Whether a fault hit the leader. The leader recorded by the nemesis may be missing or stale, so it is only used if no node ever reported being
+  // leader.
   const hitLeader = ({ leader, hit = [], startTime, endTime = Number.POSITIVE_INFINITY }: FaultRecord): boolean =>
     leaderships.length === 0
       ? leader != null && hit.includes(leader)
@@ -71,7 +71,7 @@ export function neverHit(
     const effective = faults.filter((fault) => fault.nemesis === nemesis && fault.effective);
     if (effective.length === 0) return [`no fault of the kind ${nemesis} took effect`];
     const hit = new Set(effective.flatMap((fault) => fault.hit ?? []));
-    // Some faults affect no node, such as a transfer of leadership.
+    // Some faults, such as a leadership transfer, affect no node.
     if (hit.size === 0) return [];
     const missed = nodes.filter((node) => !hit.has(node));
     const what = [...(isLeaderKnown && !effective.some(hitLeader) ? ['the leader'] : []), ...missed];
@@ -99,8 +99,8 @@ interface Leadership {
 }
 
 /**
- * The leaders of a run with their times, from the roles that nodes reported. If several claim to lead, the one with the
- * latest term counts, or the last one to say so.
+ * Derives a run's periods of leadership from the roles that nodes reported. If several nodes claim to be leader, the highest term wins, and ties go
+ * to the most recent claim.
  */
 function leadershipsIn(history: readonly Operation[]): readonly Leadership[] {
   const changes: { readonly node: string | undefined; readonly fromNs: number }[] = [];

@@ -4,17 +4,17 @@ import { faultsOf } from './faults.ts';
 import { isUnsent } from './unsent.ts';
 import type { FaultRecord } from './verdict.ts';
 
-/** Names of operations that a node answers alone, without the other nodes. Their success proves nothing about the whole system. */
+/** The names of operations that a node serves locally, without contacting other nodes. Their success says nothing about the system as a whole. */
 const localOperations: ReadonlySet<string> = new Set(['deliveries']);
 
 /**
- * Names of operations that add something permanent, such as an element or a message. If it is missing after the operation was acknowledged, it is
- * `lost`.
+ * The names of operations that add something durable, such as an element or a message. An acknowledged addition that later goes missing is `lost`.
  */
 const additions: readonly unknown[] = ['add', 'enqueue', 'broadcast', 'send', 'write'];
 
 /**
- * Error codes by which a working system reports what it found, such as an empty queue. An operation that failed with another error counts as refused.
+ * Error codes that a working system uses to report a normal result, such as an empty queue. An operation that fails with any other error counts as
+ * refused.
  */
 const findings: readonly string[] = ['cas-mismatch', 'held', 'empty'];
 
@@ -26,50 +26,53 @@ interface Refusal {
   readonly error: OperationError;
 }
 
-/** Whether a node answers the operation alone, without the other nodes. */
+/** Whether a node serves the operation locally, without contacting other nodes. */
 export function isLocal({ f }: Pick<Operation, 'f'>): boolean {
   return localOperations.has(f);
 }
 
-/** Outcomes of the operations with one name. `info` includes operations without a completion. */
+/** Outcome counts for one operation name. `info` includes operations that never completed. */
 interface Outcomes {
   ok: number;
   fail: number;
   info: number;
 }
 
-/** Number of operations that began during faults of one kind, and how many of them succeeded. */
+/** The number of operations that began during one kind of fault, and how many of them succeeded. */
 interface SuccessTally {
   ok: number;
   all: number;
 }
 
 /**
- * Facts that all checkers need: faults, times of successes, and counts. It reads a history one operation at a time, and
- * keeps only those of the nemesis.
+ * The information that all checkers need: faults, the timing of successes, and counts. Consumes a history one operation at a time, and retains only
+ * the nemesis operations.
  */
 export class Overview {
-  /** Number of operations under load. These need several nodes, and were sent before all faults were undone. */
+  /** The number of operations under load, meaning those that involve several nodes and were sent before all faults were healed. */
   attempted = 0;
-  /** Number of successful operations that began while clients made load. Some end only after all faults are undone, as after a wait for a lock. */
+  /**
+   * The number of successful operations that began under load. Some of them complete only after all faults are healed, for example after waiting for
+   * a lock.
+   */
   succeeded = 0;
-  /** Whether an operation under load succeeded before all faults were undone. */
+  /** Whether any operation under load succeeded before all faults were healed. */
   hasSucceededInTime = false;
-  /** Number of acknowledged elements, messages and writes. The checkers of transactions count their own. */
+  /** The number of acknowledged elements, messages and writes. Transaction checkers keep their own count. */
   acknowledged = 0;
   /** The nemesis's operations, by index. */
   readonly nemesis = new Map<number, Operation>();
-  /** The operations that had no effect according to their clients, by the index of the completion. */
+  /** The operations that had no effect according to their clients, keyed by completion index. */
   readonly refusals = new Map<number, Refusal>();
   readonly #underWay = new Map<Operation['process'], Operation>();
   readonly #byFunction = new Map<string, Outcomes>();
   readonly #duringFaults = new Map<string, SuccessTally>();
-  /** The kinds of all faults in force. A kind may occur several times. */
+  /** The kinds of all active faults. A kind may appear more than once. */
   readonly #inForce: string[] = [];
-  /** For each process: the tallies in which its current operation is counted. */
+  /** For each process, the tallies that include its current operation. */
   readonly #begunDuring = new Map<Operation['process'], readonly SuccessTally[]>();
   #completed = 0;
-  /** The index of the operation that says that all faults are undone. Infinity until that operation was read. */
+  /** The index of the operation that marks all faults as healed. Infinity until that operation has been read. */
   #undoneFrom = Number.POSITIVE_INFINITY;
   #endTime: number | null = null;
 
@@ -104,7 +107,7 @@ export class Overview {
     if (this.#inForce.length > 0 && !isLocal(operation)) this.#beginDuringFaults(operation);
   }
 
-  /** A fault is in force from the end of its injection until the beginning of its removal. */
+  /** A fault is active from the moment its injection completes until healing begins. */
   #followFaults({ f, type }: Operation): void {
     if (f.startsWith('start-') && type !== 'invoke') this.#inForce.push(f.slice('start-'.length));
     if (!f.startsWith('stop-') || type !== 'invoke') return;
@@ -120,7 +123,7 @@ export class Overview {
     this.#begunDuring.set(process, tallies);
   }
 
-  /** The last time in the history, in nanoseconds; null if its operations have no times. */
+  /** The last timestamp in the history, in nanoseconds, or null if the history has no timestamps. */
   get endTime(): number | null {
     return this.#endTime;
   }
@@ -129,7 +132,7 @@ export class Overview {
     return faultsOf([...this.nemesis.values()]);
   }
 
-  /** The statistics of a history for `results.json`. Operations are pairs of invocation and completion. */
+  /** Returns the history's statistics for `results.json`. An invocation and its completion count as one operation. */
   stats(): Record<string, unknown> {
     let [operations, ok] = [0, 0];
     for (const outcomes of this.#byFunction.values()) {
@@ -142,7 +145,7 @@ export class Overview {
     return { operations, ok, okRate, byFunction, duringFaults, durationNs: this.#endTime };
   }
 
-  /** Why the history cannot be judged; null if any client completed an operation. */
+  /** Explains why the history cannot be checked. Returns null if at least one client operation completed. */
   nothingToJudge(): string | null {
     if (this.#completed > 0) return null;
     if (this.#byFunction.size > 0) return 'nothing in the history was completed: it holds only invocations';

@@ -3,36 +3,36 @@ import { foundText, isRecord, isText } from '../base/value-checks.ts';
 import { clientPairs, type Operation } from '../history/operation.ts';
 import { type CheckerResult, counted } from './verdict.ts';
 
-/** A call of a client, with all that is known about it. */
+/** A client call, with everything known about it. */
 export interface ClientCall {
   /** The name of the operation in the workload, such as `place`. */
   readonly f: string;
   readonly key: string | number | undefined;
-  /** The value with which the workload made the call. */
+  /** The argument that the workload passed to the call. */
   readonly asked: unknown;
-  /** The result of the client's method. Undefined if it returned nothing, or did not succeed. */
+  /** The value returned by the client's method. Undefined if the method returned nothing or did not succeed. */
   readonly answer: unknown;
-  /** `failed`: it certainly had no effect. `unknown`: it may have had one, or may still have one later. */
+  /** `failed` means that the call definitely had no effect. `unknown` means that it may have taken effect, or may still do so. */
   readonly outcome: 'ok' | 'failed' | 'unknown';
   readonly client: number | string;
   readonly node: string | undefined;
-  /** Milliseconds since the start of the run. Infinity for the end of a call that never ended. */
+  /** The call's start and end times, in milliseconds since the start of the run. `endedMs` is Infinity if the call never completed. */
   readonly beganMs: number;
   readonly endedMs: number;
 }
 
 export interface BrokenPromise {
-  /** A short name, by which reports group anomalies, such as `placed-twice`. */
+  /** A short name that reports use to group anomalies, such as `placed-twice`. */
   readonly kind: string;
-  /** The anomaly in words, for people. */
+  /** A human-readable description of the anomaly. */
   readonly sentence: string;
   /** The calls that prove the anomaly. */
   readonly calls: readonly ClientCall[];
 }
 
 /**
- * Makes a checker from a function that states a promise of the tested system. `broken` gets all calls of clients, sorted by their beginnings, and
- * returns the violations of the promise. The verdict is unknown if no call succeeded.
+ * Creates a checker from a function that expresses one of the tested system's guarantees. `broken` receives all client calls, sorted by start time,
+ * and returns any violations. The verdict is `unknown` if no call succeeded.
  */
 export function ownPromise(
   broken: (calls: readonly ClientCall[]) => readonly BrokenPromise[],

@@ -3,10 +3,11 @@ import { wasRefused } from './linearizability/model.ts';
 import { otherKindOf, textOf } from './linearizability/values.ts';
 
 /**
- * Prepares an excerpt of a history, without its beginning, for the checkers. Removes answers with values that no operation in the excerpt has
- * written. Such values may be older than the excerpt, or wrong, and nobody can tell.
+ * Prepares a history excerpt for checking when its beginning is missing. Removes results that contain values not written within the excerpt. There is
+ * no way to tell whether such values are wrong or simply predate the excerpt.
  *
- * This only makes the checks weaker, so a correct system never looks invalid. `older`: number of changed operations.
+ * This only weakens the checks, so it never makes a correct system look invalid. In the result, `older` is the number of operations that were
+ * changed.
  */
 export function withoutOlder(history: readonly Operation[]): {
   readonly operations: readonly Operation[];
@@ -28,8 +29,8 @@ export function withoutOlder(history: readonly Operation[]): {
 const fromBefore = 'If it was there before, say so with --initial, or with --partial if the file is an excerpt.';
 
 /**
- * Suggests where an unwritten value may come from: the same value was written as a text instead of a number or the
- * reverse, or it is older than the history. Empty if something wrote it. `indices`: the operations of an anomaly.
+ * Suggests where a value that was never written may have come from: it was written with the wrong type (string versus number), or it predates the
+ * history. `indices` are the anomaly's operations. Returns an empty string if the value was written.
  */
 export function originInWords(history: readonly Operation[], indices: readonly number[]): string {
   const given = givenIn(clientPairs(history));
@@ -71,7 +72,7 @@ function microsOf(value: unknown): readonly Micro[] {
   return Array.isArray(value) ? value.filter((micro): micro is Micro => Array.isArray(micro)) : [];
 }
 
-/** Returns the operations that replace a call which involves a value from before the history. Empty if the call needs no change. */
+/** Returns replacement operations for a call that involves a value from before the history. Returns an empty list if the call needs no change. */
 function changedBy(
   pair: Pair,
   write: 'put' | 'write',
@@ -87,7 +88,7 @@ function changedBy(
   } as const;
   if (f === 'cas') {
     const [from, to] = invocation.value as readonly unknown[];
-    // The initial value is unknown. A cas that expected a certain initial value may have failed because the value was another one.
+    // The initial value is unknown, so a cas that expected a particular initial value may have failed because the actual value was different.
     if (completion.type === 'fail' || wasRefused(pair)) return isNothing(from) || isOlder(key, from) ? [unjudged] : [];
     if (!isOlder(key, from)) return [];
     return [invocation, completion].map((operation) => ({ ...operation, f: write, value: to }));

@@ -6,22 +6,24 @@ import { isUnsent } from './unsent.ts';
 import { type CheckerResult, counted, enumeration, Findings } from './verdict.ts';
 
 /**
- * Default time in milliseconds that a cluster with a healthy majority may go without a success: five of the longest
- * election time-outs (600 ms) of the Raft library, so that several elections in a row may fail.
+ * The default time, in milliseconds, that a cluster with a healthy majority may go without a successful operation. This is five times the Raft
+ * library's maximum election timeout (600 ms), which allows for several failed elections in a row.
  */
 export const defaultPatienceMs = 3000;
 
-/** Minimum number of unsuccessful operations in an outage that counts as an anomaly. Fewer operations may have failed for other reasons. */
+/** The minimum number of unsuccessful operations for an outage to count as an anomaly. A smaller number could have failed for unrelated reasons. */
 const fewestDenied = 3;
 
-/** Errors with which a healthy system refuses an operation, because it found another value or another client has the lock. */
+/** Error codes that a healthy system uses to refuse an operation, because it found a different value or another client holds the lock. */
 const declining: readonly string[] = ['cas-mismatch', 'held', 'declined'];
 
 /**
- * Checks that the cluster makes progress whenever a majority of the nodes is healthy. The anomaly `no-progress` means that no operation of one kind
- * was answered for longer than a time limit, the patience, although the same faults were in force, a majority was healthy, and clients asked its
- * nodes. Time that the nodes lost to a busy machine does not count, nor do operations that were never sent. If an outage exceeds the patience only
- * when these are counted, the verdict is `unknown`.
+ * Checks that the cluster makes progress whenever a majority of nodes are healthy. Reports `no-progress` if one kind of operation goes unanswered for
+ * longer than a time limit, called the patience. Throughout that time, the set of active faults must have been unchanged, a majority must have been
+ * healthy, and clients must have been sending requests to that majority.
+ *
+ * Time lost to an overloaded machine is not counted, and neither are operations that were never sent. If an outage exceeds the patience only when
+ * they are counted, the verdict is `unknown`.
  */
 export function checkProgress(
   history: readonly Operation[],
@@ -53,7 +55,7 @@ export function checkProgress(
       `no progress in ${findings.total} of ${counted(windows.length, 'window')} with a healthy majority`,
     );
   }
-  // Outages that are found only here may be caused by the harness or its machine, so they make the verdict unknown and not false.
+  // An outage found only at this stage may have been caused by the harness or its machine, so it makes the verdict unknown rather than false.
   for (const [asked, excuse] of [
     [attempts, 'the machine was too busy to tell why'],
     [all, 'some were never sent, since no client was open'],
@@ -88,13 +90,10 @@ export function checkProgress(
   return result(true, `${counted(total, 'operation')} succeeded in ${inThese(served.length)}`);
 }
 
-/**
- * Number of failed operations of one kind, without any success, that suggests an error in the client instead of an
- * effect of faults.
- */
+/** If this many operations of one kind fail and none succeed, the likely cause is a client bug rather than a fault. */
 const fewestInVain = 20;
 
-/** Describes a kind of operation that never succeeded in the whole run; null if there is none, or it was hardly tried. */
+/** Describes a kind of operation that never succeeded during the run. Returns null if there is none. Kinds with only a few attempts are ignored. */
 function kindInVain(attempts: readonly Attempt[]): string | null {
   for (const f of new Set(attempts.map(({ invocation }) => invocation.f))) {
     const ofKind = attempts.filter(({ invocation }) => invocation.f === f);
@@ -106,7 +105,10 @@ function kindInVain(attempts: readonly Attempt[]): string | null {
   return null;
 }
 
-/** Number of operations that healthy nodes answered in a window in which faults affected other nodes. 0 if no operation of some kind was answered. */
+/**
+ * Counts the operations that healthy nodes answered during a window in which other nodes were faulted. Returns 0 if any kind of operation went
+ * entirely unanswered.
+ */
 function servedIn(window: HealthyWindow, attempts: readonly Attempt[]): number {
   if (window.hit.size === 0) return 0;
   const asked = attempts.filter(
@@ -122,11 +124,11 @@ function servedIn(window: HealthyWindow, attempts: readonly Attempt[]): number {
 interface Attempt {
   readonly invocation: Operation;
   readonly beginNs: number;
-  /** The time of the completion. Infinity if the operation never completed. */
+  /** The completion time, or Infinity if the operation never completed. */
   readonly endNs: number;
   /**
-   * `refused`: the system works, but did not do what the client asked, for example because another client has the lock. `denied`: the operation
-   * failed in another way, or its outcome is unknown. `unsent`: nothing was sent to the system.
+   * `refused` means that the system is working but declined the request, for example because another client holds the lock. `denied` means that the
+   * operation failed in some other way or has an unknown outcome. `unsent` means that nothing was sent to the system.
    */
   readonly outcome: 'succeeded' | 'refused' | 'denied' | 'unsent';
   readonly error: Operation['error'];
@@ -141,8 +143,8 @@ function attemptsUnderLoad(history: readonly Operation[], patienceNs: number): A
 }
 
 /**
- * Removes attempts to acquire a lock that another client held at the time, because these must wait. If the outcome of an acquire is unknown, its
- * client counts as the holder, but for no longer than the patience.
+ * Filters out attempts to acquire a lock while another client held it, since those attempts are expected to wait. If an acquire has an unknown
+ * outcome, its client is assumed to hold the lock, but for no longer than the patience time limit.
  */
 function withoutWaitsForLocks(attempts: readonly Attempt[], patienceNs: number): Attempt[] {
   const holders = new Map<Operation['key'], { readonly owner: unknown; readonly untilNs: number }>();
@@ -166,7 +168,7 @@ function attemptOf({ invocation, completion }: Pair): Attempt {
   return { invocation, beginNs, endNs, outcome, error: completion?.error };
 }
 
-/** Classifies the completion of an operation as one of the outcomes of an `Attempt`. */
+/** Maps an operation's completion to an `Attempt` outcome. */
 export function attemptOutcome(completion: Pick<Operation, 'f' | 'type' | 'error'>): Attempt['outcome'] {
   const { f, type, error } = completion;
   if (type === 'ok') return 'succeeded';
@@ -183,7 +185,7 @@ export function isAnswer(outcome: Attempt['outcome']): boolean {
 }
 
 interface Outage {
-  /** The name of the operations without success. */
+  /** The name of the operation that kept failing. */
   readonly f: string;
   readonly beginNs: number;
   readonly endNs: number;
@@ -191,8 +193,8 @@ interface Outage {
 }
 
 /**
- * The longest time in a window during which no operation of one kind was answered. Null if it never exceeded the patience, or if too few operations
- * were tried.
+ * Returns the longest period in a window during which one kind of operation went unanswered. Returns null if no such period exceeded `patienceNs`, or
+ * if too few operations were attempted.
  */
 function longestOutage(
   window: HealthyWindow,
@@ -221,7 +223,10 @@ function longestOutage(
 
 type Gap = Pick<Outage, 'beginNs' | 'endNs'>;
 
-/** Returns the times between successive answers in a window. The first one begins with the window, and the last one ends with it. */
+/**
+ * Returns the gaps between consecutive responses in a window. The first gap starts at the beginning of the window, and the last gap extends to its
+ * end.
+ */
 function gapsBetweenAnswers(window: HealthyWindow, attempts: readonly Attempt[]): Gap[] {
   const answers = attempts
     .filter(({ outcome, endNs }) => isAnswer(outcome) && endNs < window.endNs)
@@ -232,8 +237,8 @@ function gapsBetweenAnswers(window: HealthyWindow, attempts: readonly Attempt[])
 }
 
 /**
- * Whether an operation shows that the system did not answer in a gap between answers. It was invoked in the gap, and either failed after the patience
- * was over, or was still waiting after the longest time that an election may take.
+ * Whether an operation shows that the system was unresponsive during a gap between responses. The operation must have been invoked in the gap. It
+ * must also have failed after `patienceNs` elapsed, or still have been waiting after the longest time that an election may take.
  */
 function isDenied({ outcome, beginNs, endNs }: Attempt, gap: Gap, patienceNs: number): boolean {
   if (beginNs < gap.beginNs || Math.min(endNs, gap.endNs) < gap.beginNs + patienceNs) return false;

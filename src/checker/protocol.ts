@@ -2,36 +2,35 @@ import type { Operation } from '../history/operation.ts';
 import { type Anomaly, type CheckerResult, counted, enumeration } from './verdict.ts';
 
 /**
- * A rule of Raft about several nodes, or about one node before and after a restart:
+ * A Raft invariant that spans several nodes, or one node across a restart:
  * - `election-safety`: each term has at most one leader.
- * - `one-vote`: a node votes for at most one candidate in each term.
+ * - `one-vote`: a node votes for at most one candidate per term.
  * - `election-restriction`: a node never votes for a candidate whose log is less up-to-date than its own.
- * - `vote-majority`: a majority has stored its vote for a leader.
+ * - `vote-majority`: a majority of nodes have persisted their votes for a leader.
  * - `leader-append-only`: a leader never removes entries from its own log.
  * - `leader-completeness`: a leader has every entry that was committed in earlier terms.
- * - `log-matching`: logs that share an entry are identical up to it, and a follower removes only entries that conflict
- *   with its leader's.
- * - `commit-majority`: a majority has stored every committed entry.
- * - `commit-term`: a leader counts replicas only for entries of its own term.
- * - `state-machine-safety`: all nodes commit the same entry at each index, and keep it.
- * - `follower-progress`: a follower has stored all entries that its leader believes it has.
- * - `durable-vote` and `durable-log`: a restarted node still has what it had stored.
- * - `snapshot`: a snapshot has the term and the members of its last entry.
- * - `needless-refusal`: a node refuses neither votes nor entries without a reason.
+ * - `log-matching`: logs that share an entry are identical up to that entry, and a follower only removes entries that conflict with its leader's.
+ * - `commit-majority`: every committed entry is stored on a majority.
+ * - `commit-term`: a leader counts replicas only for entries from its own term.
+ * - `state-machine-safety`: all nodes commit the same entry at each index, and never lose it.
+ * - `follower-progress`: a follower has stored every entry that its leader believes it has.
+ * - `durable-vote` and `durable-log`: a node's persisted state survives a restart.
+ * - `snapshot`: a snapshot records the term and the members as of its last entry.
+ * - `needless-refusal`: a node never rejects a vote request or entries without cause.
  *
- * Or a rule about what the callers of the nodes see:
- * - `fresh-read`: a read sees everything that was committed on any node when the read began.
- * - `current-leader`: a leader serves a read only if it still led when the read began, and two leaders never have leases at the same time.
- * - `same-delivery`: all nodes deliver the same number of messages up to an entry.
- * - `delivered-once`: a message of a session is delivered once.
- * - `true-answer`: an acknowledged message is delivered, and a message whose broadcast certainly failed is not.
- * - `application`: a node drops only messages that its application has kept, and stops if that has failed.
- * - `waiting-callers`: no caller waits for an answer that will never come.
- * - `backup`: a new cluster that begins with a backup has everything that was acknowledged before.
+ * Or an invariant about what the nodes' callers observe:
+ * - `fresh-read`: a read observes everything that was committed on any node when the read began.
+ * - `current-leader`: a leader serves a read only if it was still leader when the read began, and two leaders never hold leases at the same time.
+ * - `same-delivery`: all nodes deliver the same number of messages up to any given entry.
+ * - `delivered-once`: a message sent in a session is delivered only once.
+ * - `true-answer`: an acknowledged message is delivered, and a message whose broadcast definitely failed is not.
+ * - `application`: a node only discards messages that its application has saved, and stops if saving fails.
+ * - `waiting-callers`: no caller waits for a response that will never arrive.
+ * - `backup`: a new cluster restored from a backup has everything that was acknowledged before the backup.
  */
 export type ProtocolRule = (typeof protocolRules)[number];
 
-/** Rules about nodes. If one is broken, the other anomalies of the run may follow from it. */
+/** The invariants about nodes. Violating one may cause the run's other anomalies. */
 const nodeRules = [
   'election-safety',
   'one-vote',
@@ -62,14 +61,14 @@ export const protocolRules = [
   'backup',
 ] as const;
 
-/** Whether an anomaly of this kind is a broken rule of Raft. */
+/** Whether an anomaly of this kind is a violation of a Raft invariant. */
 export function isProtocolRule(kind: string): kind is ProtocolRule {
   return (protocolRules as readonly string[]).includes(kind);
 }
 
 /**
- * Sorts anomalies, so that the first one explains the others best. A broken rule about nodes is the cause of what clients see. An
- * anomaly that clients see is easier to follow than a broken rule about callers.
+ * Sorts anomalies so that the most informative one comes first. Violations of node invariants lead, because they cause what clients observe.
+ * Client-visible anomalies come next, because they are easier to follow than violations of caller invariants.
  */
 export function causesFirst(anomalies: readonly Anomaly[]): readonly Anomaly[] {
   const rank = ({ kind }: Anomaly): number => {
@@ -79,28 +78,28 @@ export function causesFirst(anomalies: readonly Anomaly[]): readonly Anomaly[] {
   return anomalies.toSorted((a, b) => rank(a) - rank(b));
 }
 
-/** The value of the nemesis's operation `broken-rule`: the first step of a node that broke a rule. */
+/** The value of the `broken-rule` nemesis operation, which records the first step in which a node violated an invariant. */
 export interface BrokenRule {
   readonly rule: ProtocolRule;
   /** The nodes involved, beginning with the one that took the step. */
   readonly nodes: readonly string[];
   readonly sentence: string;
-  /** The index and the term of the log entry concerned, if there is one. */
+  /** The index and term of the relevant log entry, if any. */
   readonly entry?: number;
   readonly term?: number;
-  /** Time of the step in nanoseconds since the run began, if it was found only after the run. */
+  /** The time of the step, in nanoseconds since the start of the run. Only set if the violation was found after the run. */
   readonly timeNs?: number;
 }
 
-/** The value of the nemesis's operation `node-traces`: the nodes whose traces were checked for broken rules after the run. */
+/** The value of the `node-traces` nemesis operation, which lists the nodes whose traces were checked for invariant violations after the run. */
 export interface CheckedTraces {
   readonly nodes: readonly string[];
   readonly lines: number;
-  /** Nodes with gaps in their traces. After a gap, nothing was checked until the node restarted. Absent in older histories. */
+  /** The nodes whose traces have gaps. After a gap, checking only resumes once the node restarts. Absent in older histories. */
   readonly incomplete?: readonly string[];
 }
 
-/** Reports the broken rules that a history contains. */
+/** Reports the invariant violations recorded in a history. */
 export function checkProtocol(history: readonly Operation[]): CheckerResult {
   const anomalies = history
     .filter(({ f, type, process }) => process === 'nemesis' && f === 'broken-rule' && type === 'info')

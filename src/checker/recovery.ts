@@ -4,19 +4,16 @@ import type { MachineLoad } from './machine.ts';
 import { isUnsent } from './unsent.ts';
 import { type CheckerResult, enumeration, lastLineOf, type Results } from './verdict.ts';
 
-/**
- * The completion of the nemesis's operation `recovery`: how long each node took to answer after all faults were undone,
- * in milliseconds.
- */
+/** The completion value of the `recovery` nemesis operation: how long each node took to respond after all faults were healed, in milliseconds. */
 export interface RecoveryValue {
   readonly timeoutMs: number;
   readonly recovered: boolean;
   readonly answeredAfterMs: Readonly<Record<string, number | null>>;
-  /** By name: the nodes that did not answer. Absent if all did. */
+  /** The nodes that did not respond, keyed by name. Absent if all nodes responded. */
   readonly silent?: Readonly<Record<string, SilentNode>>;
-  /** The state that each node reported at the end of the wait; null if it did not answer. Absent if all nodes recovered. */
+  /** The state that each node reported when the wait ended, or null for a node that did not respond. Absent if all nodes recovered. */
   readonly states?: Readonly<Record<string, ClaimedRole | null>>;
-  /** Time until all nodes were voters, in milliseconds; null if that did not happen, absent if it was not checked. */
+  /** The time until all nodes were voters, in milliseconds. Null if they never all became voters, and absent if this was not checked. */
   readonly membersAfterMs?: number | null;
 }
 
@@ -31,16 +28,16 @@ export interface ClaimedRole {
 }
 
 export interface SilentNode {
-  /** The error of the last operation that was sent to the node. */
+  /** The error from the last operation sent to the node. */
   readonly error: string;
   /** The last lines that the node printed. */
   readonly output: string;
 }
 
 /**
- * Checks that every node answers in time after the faults, and is a member again. A system that does not recover is
- * invalid, however consistent it is. Time during which the machine was too busy does not count. If too little remains,
- * the verdict is `unknown`.
+ * Checks that every node responds in time and is a member again once the faults are healed. A system that does not recover is invalid, no matter how
+ * consistent it is. Time during which the machine was overloaded does not count. If that leaves too little time for recovery, the verdict is
+ * `unknown`.
  */
 export function checkRecovery(history: readonly Operation[], machine?: MachineLoad): CheckerResult {
   const operation = history.findLast((candidate) => candidate.f === 'recovery' && candidate.type === 'info');
@@ -65,7 +62,7 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
       stats,
     };
   }
-  // A fault may still be in force because of the system itself, for example if the system refuses to take a member back.
+  // The system itself may keep a fault from being healed, for example by refusing to readmit a member.
   const isHealed = faultsOf(history).every(({ endTime }) => endTime !== undefined);
   const since = isHealed ? 'all faults were undone' : 'the last attempt to undo the faults';
   const failure = `${failureOf(silent, membersAfterMs !== null)} within ${timeoutMs / 1000} s after ${since}`;
@@ -89,14 +86,17 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
   return { valid: false, reason: sentence, anomalies: [anomaly], stats };
 }
 
-/** Time until the last node answered, in milliseconds; null if a node did not, or if it was not checked. */
+/**
+ * Returns the longest time that any node took to respond, in milliseconds. Nodes that never responded are ignored. Returns null if no node responded
+ * or recovery was not checked.
+ */
 export function recoveredAfterMs({ recovery }: Results['checkers']): number | null {
   const { answeredAfterMs } = recovery?.stats ?? {};
   const times = Object.values(answeredAfterMs ?? {}).filter((afterMs) => typeof afterMs === 'number');
   return times.length === 0 ? null : Math.max(...times);
 }
 
-/** Whether the nodes had enough time to recover. Time during which the machine was too busy does not count. */
+/** Whether the nodes had enough time to recover. Time during which the machine was overloaded does not count. */
 function hadTheTime(
   history: readonly Operation[],
   { time: untilNs = 0 }: Operation,
@@ -105,12 +105,11 @@ function hadTheTime(
 ): boolean {
   const fromNs = history.findLast(({ f, type }) => f === 'recovery' && type === 'invoke')?.time ?? 0;
   const lostNs = machine?.lostNs(fromNs, untilNs) ?? 0;
-  // The run extends its wait for the nodes by the time that the machine was too busy. It may not know all of this time by then, so 90% of the time
-  // limit is enough.
+  // The run extends its wait by the time lost to machine overload. Some of that lost time may not be known until later, so accept 90% of the timeout.
   return lostNs === 0 || untilNs - fromNs - lostNs >= 0.9 * timeoutMs * 1e6;
 }
 
-/** Whether most operations for each of these nodes were never sent after the beginning of the recovery. The nodes could then not answer. */
+/** Whether, for each of these nodes, most operations since the start of recovery were never sent. If so, the nodes had no chance to respond. */
 function wasHardlyAsked(history: readonly Operation[], silent: readonly string[]): boolean {
   const beginning = history.findLast(({ f, type }) => f === 'recovery' && type === 'invoke')?.index ?? 0;
   const ended = history.slice(beginning).filter(({ process, type }) => process !== 'nemesis' && type !== 'invoke');
@@ -127,7 +126,10 @@ function failureOf(silent: readonly string[], restored: boolean): string {
   return silent.length > 0 ? `${silence}, and not all nodes became voters again,` : 'Not all nodes became voters again';
 }
 
-/** The last error of several nodes if it is the same, which suggests that the whole cluster refuses to work; otherwise null. */
+/**
+ * Returns the nodes' last error if there are several nodes and they all report the same one, and null otherwise. A shared error suggests that the
+ * whole cluster is refusing requests.
+ */
 function sharedError([first, ...others]: readonly SilentNode[]): string | null {
   if (first === undefined || others.length === 0) return null;
   return others.every(({ error }) => error === first.error) ? first.error : null;
@@ -141,8 +143,8 @@ function leaderIn(states: States): (ClaimedRole & { readonly id: string }) | und
 }
 
 /**
- * Describes an unfinished change of members: `the leader n3 had not ended a change of members, with n1 (incoming) and
- * n2 (outgoing)`. Null if there was none.
+ * Describes an unfinished membership change: `the leader n3 had not ended a change of members, with n1 (incoming) and n2 (outgoing)`. Returns null if
+ * there was none.
  */
 function changeInWords(states: States): string | null {
   const { id, members = [] } = leaderIn(states) ?? {};
@@ -153,8 +155,8 @@ function changeInWords(states: States): string | null {
 }
 
 /**
- * Describes how far silent nodes lagged behind: `the log of n3 ended at entry 14, and entry 105 was committed; the
- * leader n1 had matchIndex 14 for it`. Null if none did.
+ * Describes how far the unresponsive nodes lagged behind:
+ * `the log of n3 ended at entry 14, and entry 105 was committed; the leader n1 had matchIndex 14 for it`. Returns null if none of them lagged.
  */
 function lagInWords(silent: readonly string[], states: States): string | null {
   const leader = leaderIn(states);

@@ -16,7 +16,7 @@ const ofAnomaly: Shape = {
   details: ['an object, or nothing', (value) => value === undefined || isRecord(value)],
 };
 
-/** Describes the first error in the shape of a checker's result; null if there is none. */
+/** Describes the first structural error in a checker's result, or returns null if there is none. */
 export function wrongInResult(result: unknown): string | null {
   const wrong = wrongFieldOf(result, ofResult, 'the result');
   if (wrong !== null) return wrong;
@@ -28,7 +28,7 @@ export function wrongInResult(result: unknown): string | null {
   return null;
 }
 
-/** Describes the first error in the shape of an anomaly; null if there is none. `place` says where the anomaly is in the result. */
+/** Describes the first structural error in an anomaly, or returns null if there is none. `place` identifies the anomaly's location in the result. */
 export function wrongInAnomaly(anomaly: unknown, place = 'the anomaly'): string | null {
   return wrongFieldOf(anomaly, ofAnomaly, place);
 }

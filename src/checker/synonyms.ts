@@ -1,6 +1,6 @@
 import { nearestTo } from '../base/errors.ts';
 
-/** For common names of operations in other programs: the corresponding names in this package, the most likely first. */
+/** Maps operation names that are common in other programs to their equivalents in this package, most likely first. */
 const synonyms: Readonly<Record<string, readonly string[]>> = {
   ...{ lock: ['acquire'], unlock: ['release'], 'try-lock': ['acquire'], take: ['acquire', 'dequeue', 'remove'] },
   ...{ inc: ['increment'], incr: ['increment'], incrby: ['increment', 'add'], dec: ['decrement'], decr: ['decrement'] },
@@ -13,14 +13,14 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   ...{ transaction: ['txn'], tx: ['txn'], 'compare-and-set': ['cas'], 'compare-and-swap': ['cas'] },
 };
 
-/** The name in `known` that a user probably means by the name `f`. Null if there is none. */
+/** Returns the name in `known` that the user probably meant by `f`, or null if there is no likely match. */
 function meantBy(f: string, known: readonly string[]): string | null {
   const name = f.replace(/(?<=[a-z])(?=[A-Z])|_/g, '-').toLowerCase();
   if (known.includes(name)) return name;
   return synonyms[name]?.find((other) => known.includes(other)) ?? nearestTo(name, known);
 }
 
-/** Suggests a renaming that makes all operations known, as a question; empty if there is none. */
+/** Returns a "Did you mean" hint with a renaming that would make every operation recognized, or an empty string if there is no such renaming. */
 export function renamingInWords(functions: readonly string[], known: readonly string[]): string {
   const strangers = functions.filter((f) => !known.includes(f));
   const renamed = strangers.map((f) => ({ f, meant: meantBy(f, known) }));

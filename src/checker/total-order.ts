@@ -9,26 +9,24 @@ import { type Anomaly, type CheckerResult, citing, counted, enumeration, Finding
 import { callsOf } from './vocabulary.ts';
 
 /**
- * Checks total-order broadcast, from the acknowledgements to clients and the deliveries of nodes. The promises, with
- * the anomalies that break them:
- * - One order: no two nodes, or boots of one node, deliver different messages at one position (`split-brain`) or two
- *   messages in different orders (`reordered`). Each delivers a message at most once (`duplicated`) and without gaps
- *   (`gap`).
- * - Integrity: nodes deliver only messages that were broadcast before (`phantom`) and did not fail
- *   (`failed-but-delivered`). An acknowledgement names the message and the position of its delivery (`wrong-ack`).
+ * Checks total-order broadcast, based on the acknowledgements that clients received and the messages that nodes delivered. The guarantees, and the
+ * anomalies that violate them, are:
+ * - Total order: no two nodes, or two boots of one node, deliver different messages at the same position (`split-brain`) or deliver two messages in
+ *   different orders (`reordered`). Each node delivers a message at most once (`duplicated`) and leaves no gaps (`gap`).
+ * - Integrity: nodes only deliver messages that were previously broadcast (`phantom`) and whose broadcast did not fail (`failed-but-delivered`). An
+ *   acknowledgement names the correct message and the position at which it is delivered (`wrong-ack`).
  * - Durability: every node delivers every acknowledged message (`lost`).
- * - Real time: a message that was acknowledged or delivered before another broadcast began comes before it
- *   (`realtime`).
+ * - Real-time order: a message that was acknowledged or delivered before another broadcast began is ordered before that broadcast (`realtime`).
  *
- * A message is lost on a node if the node delivered another one at its position, or if a final read of the node,
- * invoked after the acknowledgement, ends before that position. Any other read that ends too early only shows that the
- * node lags behind. Such messages cannot be checked, and the verdict is `unknown` unless there is an anomaly. By
- * marking a read as final, the client guarantees that the node had time to catch up and that the answer is complete.
+ * A message is lost on a node if the node delivered a different message at its position. It is also lost if a final read on the node was invoked
+ * after the acknowledgement and stops short of that position. Any other read that stops short only shows that the node is lagging. In that case the
+ * message cannot be checked, and the verdict is `unknown` unless there is an anomaly. By marking a read as final, the client guarantees that the node
+ * had time to catch up and that the response is complete.
  *
- * Nodes need not deliver messages that they received in a snapshot, and nodes that left need not deliver anything (see
- * `observe`). A message that clients send again until it is acknowledged counts as one broadcast (see `judgeAttempts`).
+ * Nodes are not required to deliver messages that they received in a snapshot, and nodes that have left the cluster are not required to deliver
+ * anything (see `observe`). A message that clients retry until it is acknowledged counts as a single broadcast (see `judgeAttempts`).
  *
- * Takes linear time. Throws a UsageError `bad-history` if operations do not have the shape of this workload.
+ * Runs in linear time. Throws a `bad-history` UsageError if the operations are malformed for this workload.
  */
 export function checkTotalOrder(history: readonly Operation[]): CheckerResult {
   return history.some(({ f }) => f === 'send') ? judgeAttempts(history, judgeOrder) : judgeOrder(history);
@@ -86,9 +84,8 @@ function statsOf(observations: Observations, acknowledged: Acknowledged, positio
 }
 
 /**
- * Checks messages that clients send again until they are acknowledged, with the operation `send` and the value `{
- * message }`. `judge` gets a history in which each message was broadcast once, from its first attempt to the successful
- * one. Anomalies cite all attempts.
+ * Checks messages that clients retry until they are acknowledged. Each attempt is a `send` operation with the value `{message}`. `judge` receives a
+ * history in which each message has a single broadcast, lasting from the first attempt to the successful one. Anomalies cite all attempts.
  */
 function judgeAttempts(
   history: readonly Operation[],
@@ -129,8 +126,8 @@ function withAttemptsAsOne(
 }
 
 /**
- * One completion that stands for all attempts to send a message. It is a failure only if every attempt certainly failed. Null if the outcome is
- * unknown.
+ * Returns a single completion that represents all attempts to send a message. It is a failure only if every attempt definitely failed. Returns null
+ * if the outcome is unknown.
  */
 function outcomeOf(attempts: readonly Pair[]): Operation | null {
   const ends = attempts.map(({ completion }) => completion);

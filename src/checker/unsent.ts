@@ -1,12 +1,9 @@
 import type { Operation } from '../history/operation.ts';
 
-/** Error code of operations that were given up before anything was sent to the tested system. */
+/** The error code for operations that were abandoned before anything was sent to the system under test. */
 export const notSent = 'not-sent';
 
-/**
- * Error codes that are caused by the harness or its machine and not by the tested system, such as those for an unknown host name or for too many open
- * files.
- */
+/** Error codes caused by the harness or its machine rather than by the system under test, such as an unknown hostname or too many open files. */
 const ownCodes: ReadonlySet<string> = new Set([
   notSent,
   'client-closed',
@@ -20,10 +17,10 @@ const ownCodes: ReadonlySet<string> = new Set([
   'ENOTFOUND',
   'ERR_MODULE_NOT_FOUND',
 ]);
-/** Error message of operations that were never sent, in histories of older versions. Their error code is `timeout` there. */
+/** The error message that older versions recorded for operations that were never sent. Those versions used the error code `timeout`. */
 const formerMessage = /^no client of .* is open yet$/;
 
-/** Whether an operation failed because of the harness or its machine. It then proves nothing about the tested system. */
+/** Whether an operation failed because of the harness or its machine. Such a failure says nothing about the system under test. */
 export function isUnsent({ type, error }: Pick<Operation, 'type' | 'error'>): boolean {
   return type !== 'ok' && error !== undefined && (ownCodes.has(error.code) || formerMessage.test(error.message));
 }

@@ -1,73 +1,73 @@
-/** A verdict: true, false if there is an anomaly, or `unknown`. It is true only if everything was checked. */
+/** A verdict: true if everything was checked and found valid, false if there is an anomaly, and `unknown` otherwise. */
 export type Validity = true | false | 'unknown';
 
-/** A broken promise of the tested system. */
+/** A violation of a guarantee made by the system under test. */
 export interface Anomaly {
   /** A standard term, such as `lost`, `duplicated`, `phantom` or `split-brain`. */
   readonly kind: string;
-  /** One sentence for readers who know the system but not the checker. */
+  /** A one-sentence description for readers who know the system but not the checker. */
   readonly sentence: string;
-  /** Indices of the operations that prove the anomaly. Completions of failed operations are included only if they had an effect nevertheless. */
+  /** The indices of the operations that prove the anomaly. A failed operation's completion is included only if the operation took effect anyway. */
   readonly operations: readonly number[];
-  /** Line numbers of `operations` in the file from which the history was read; absent if there was no file. */
+  /** The line numbers of `operations` in the history file. Absent if the history was not read from a file. */
   readonly lines?: readonly number[];
-  /** The nodes that show the anomaly, if it concerns single nodes. */
+  /** The nodes that exhibit the anomaly, if it is specific to certain nodes. */
   readonly nodes?: readonly string[];
-  /** Further facts for programs, such as the message and its positions. */
+  /** Additional machine-readable details, such as the message and its positions. */
   readonly details?: Readonly<Record<string, unknown>>;
 }
 
 export interface CheckerResult {
   readonly valid: Validity;
-  /** One sentence: why the verdict is invalid or unknown, or what a valid one proves. */
+  /** One sentence that explains why the verdict is invalid or unknown, or what a valid verdict proves. */
   readonly reason: string;
   readonly anomalies: readonly Anomaly[];
-  /** Number of further anomalies that are not listed, by kind. */
+  /** The number of additional anomalies omitted from the list, by kind. */
   readonly unlisted?: Readonly<Record<string, number>>;
   /** Counts and other facts for the report. */
   readonly stats?: Readonly<Record<string, unknown>>;
 }
 
-/** A fault in a history, with the evidence for its effect. */
+/** A fault in a history, with evidence of its effect. */
 export interface FaultRecord {
-  /** The nemesis: `partition`, ... */
+  /** The name of the nemesis, such as `partition`. */
   readonly nemesis: string;
-  /** The fault in words, such as `n1 n2 | n3 n4 n5`. */
+  /** A human-readable description of the fault, such as `n1 n2 | n3 n4 n5`. */
   readonly description: string;
   /**
-   * Times in nanoseconds since the run began: beginning and end of the injection, then beginning and end of the
-   * removal. The last two are absent if the fault was never undone.
+   * The start and end of injection, followed by the start and end of healing, in nanoseconds since the start of the run. The last two are absent if
+   * the fault was never healed.
    */
   readonly startTime: number;
   readonly injectedTime?: number;
   readonly stopTime?: number;
   readonly endTime?: number;
   readonly effective: boolean;
-  /** Whether a majority of the nodes could work throughout, so that the system should make progress. */
+  /** Whether a majority of nodes remained functional throughout the fault. If so, the system is expected to make progress. */
   readonly leavesQuorum: boolean;
   /** The nodes that the fault stopped or cut off from the largest group; absent if unknown. */
   readonly hit?: readonly string[];
-  /** The only node that still connected the others; absent if they did not need one. */
+  /** The only node that still connected the others. Absent if they did not depend on such a node. */
   readonly hub?: string;
-  /** The leader when the fault began; null if there was none, absent if unknown. */
+  /** The leader when the fault began. Null if there was no leader, and absent if unknown. */
   readonly leader?: string | null;
   /** Number of nodes that served clients. */
   readonly nodeCount?: number;
-  /** Observations that prove the effect, one sentence each. */
+  /** Observations that prove the fault took effect, one sentence each. */
   readonly evidence: readonly string[];
-  /** Indices of the nemesis's operations that started and ended the fault. */
+  /** The indices of the nemesis operations that started and ended the fault. */
   readonly operations: readonly number[];
 }
 
-/** The document `results.json`. */
+/** The contents of `results.json`. */
 export interface Results {
   readonly valid: Validity;
-  /** The verdict in one or a few sentences. */
+  /** A summary of the verdict, at most a few sentences long. */
   readonly summary: string;
   readonly checkers: Readonly<Record<string, CheckerResult>>;
   readonly anomalies: readonly Anomaly[];
   readonly faults: readonly FaultRecord[];
-  /** Nodes and links that the faults of the run did not affect, in sentences. Absent for histories from elsewhere. */
+  /** Sentences describing the nodes and links that the run's faults never affected. Absent for histories from other sources. */
   readonly neverHit?: readonly string[];
   readonly stats: Readonly<Record<string, unknown>>;
 }
@@ -82,7 +82,7 @@ export function mergeValidity(parts: Iterable<Validity>): Validity {
   return merged;
 }
 
-/** The checkers with the verdict `unknown`, with their reasons. */
+/** Returns the name and reason of each checker whose verdict is `unknown`. */
 export function unjudged({
   checkers,
 }: Pick<Results, 'checkers'>): readonly (readonly [name: string, reason: string])[] {
@@ -96,23 +96,23 @@ export function firstOfEachKind(anomalies: readonly Anomaly[]): readonly Pick<An
   return [...first].map(([kind, sentence]) => ({ kind, sentence }));
 }
 
-/** Joins words, such as `n1, n3 and n4`. */
+/** Joins items into an English list, such as `n1, n3 and n4`. */
 export function enumeration(items: readonly string[]): string {
   const last = items.at(-1) ?? '';
   return items.length < 2 ? last : `${items.slice(0, -1).join(', ')} and ${last}`;
 }
 
-/** A number with its noun, such as `1 message` or `2 messages`. */
+/** Formats a count with the singular or plural noun, such as `1 message` or `2 messages`. */
 export function counted(count: number, noun: string, plural = `${noun}s`): string {
   return `${count} ${count === 1 ? noun : plural}`;
 }
 
-/** Turns a reason or an error message into a sentence with a capital and a full stop. */
+/** Turns a reason or an error message into a sentence by capitalizing it and adding a period. */
 export function asSentence(text: string): string {
   return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}.`;
 }
 
-/** The last line of a node's output that is not blank, without its time and full stop; null if there is none. */
+/** Returns the last non-blank line of a node's output, without its timestamp or trailing period. Returns null if there is none. */
 export function lastLineOf(output: string): string | null {
   const line = output.split('\n').findLast((each) => each.trim() !== '');
   return line === undefined ? null : line.trim().replace(/^\d{4}-\d\d-\d\d[T ]\S+ |\.$/g, '');
@@ -120,7 +120,7 @@ export function lastLineOf(output: string): string | null {
 
 const listedPerKind = 10;
 
-/** Collects anomalies. It lists the first few of each kind and only counts the others. */
+/** Collects anomalies, listing the first few of each kind and only counting the rest. */
 export class Findings {
   readonly anomalies: Anomaly[] = [];
   readonly #counts = new Map<string, number>();
@@ -132,7 +132,7 @@ export class Findings {
     if (count <= listedPerKind) this.anomalies.push({ kind, ...describe() });
   }
 
-  /** Adds all anomalies of another result, including those that it does not list. */
+  /** Adds all anomalies from another result, including its unlisted ones. */
   addAll({ anomalies, unlisted = {} }: Pick<CheckerResult, 'anomalies' | 'unlisted'>): void {
     for (const anomaly of anomalies) this.add(anomaly.kind, () => anomaly);
     for (const [kind, more] of Object.entries(unlisted)) this.#counts.set(kind, this.count(kind) + more);
@@ -143,7 +143,7 @@ export class Findings {
     return this.#counts.get(kind) ?? 0;
   }
 
-  /** The kinds that were found, in the order of appearance. */
+  /** The anomaly kinds found so far, in order of first appearance. */
   get kinds(): string[] {
     return [...this.#counts.keys()];
   }
@@ -159,7 +159,7 @@ export class Findings {
     return Object.fromEntries(this.#counts);
   }
 
-  /** Returns the listed anomalies, and the number of unlisted ones by kind, in the form in which the result of a checker contains them. */
+  /** Returns the listed anomalies and the per-kind counts of unlisted ones, in the shape that `CheckerResult` uses. */
   result(): { readonly anomalies: readonly Anomaly[]; readonly unlisted?: Readonly<Record<string, number>> } {
     const unlisted: Record<string, number> = {};
     for (const [kind, count] of this.#counts) {
@@ -169,7 +169,7 @@ export class Findings {
     return Object.keys(unlisted).length === 0 ? { anomalies: this.anomalies } : { anomalies: this.anomalies, unlisted };
   }
 
-  /** The result of a checker: false if there are anomalies. Otherwise `rest` states the verdict and its reason. */
+  /** Builds a checker's result. The verdict is false if there are any anomalies. Otherwise, `rest` supplies the verdict and its reason. */
   verdict(
     stats: NonNullable<CheckerResult['stats']>,
     rest: () => readonly [valid: true | 'unknown', reason: string],
@@ -179,16 +179,13 @@ export class Findings {
     return { valid, reason, anomalies: [], stats };
   }
 
-  /** All kinds with their counts, such as `2 lost, 1 reordered`. */
+  /** Formats the count for each kind, such as `2 lost, 1 reordered`. */
   inWords(): string {
     return [...this.#counts].map(([kind, count]) => `${count} ${kind}`).join(', ');
   }
 }
 
-/**
- * Sorts indices of operations and removes duplicates. Negative numbers, which stand for the time before the history,
- * are dropped.
- */
+/** Sorts and deduplicates operation indices. Drops negative indices, which represent the time before the history began. */
 export function citing(...indices: readonly number[]): number[] {
   return [...new Set(indices)].filter((index) => index >= 0).sort((a, b) => a - b);
 }

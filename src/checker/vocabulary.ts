@@ -1,7 +1,7 @@
 import { clientPairs, type Operation, type Pair, RefusedOperation } from '../history/operation.ts';
 import { renamingInWords } from './synonyms.ts';
 
-/** The operations that a checker or model knows. */
+/** The operations that a checker or model supports. */
 export interface Vocabulary {
   readonly name: string;
   /** Names of the operations. */
@@ -10,13 +10,13 @@ export interface Vocabulary {
   readonly needsInvocations: boolean;
 }
 
-/** An operation that a checker does not know. */
+/** Thrown for an operation that a checker does not support. */
 export class UnknownOperation extends RefusedOperation {
   readonly f: string;
   readonly #operation: Operation;
   readonly #vocabulary: Vocabulary;
 
-  /** `others`: checkers that know the operation. */
+  /** `others` names the checkers that do support the operation. */
   constructor(operation: Operation, vocabulary: Vocabulary, others: readonly string[] = []) {
     const { name, functions } = vocabulary;
     const meant = others.length === 0 ? '' : ` ${others.join(', ')} can judge ${operation.f}: name one with --model.`;
@@ -28,16 +28,15 @@ export class UnknownOperation extends RefusedOperation {
     this.#vocabulary = vocabulary;
   }
 
-  /** Returns the same error, with the names of the checkers that know the operation. */
+  /** Returns a copy of this error that also names the checkers that support the operation. */
   with(others: readonly string[]): UnknownOperation {
     return new UnknownOperation(this.#operation, this.#vocabulary, others);
   }
 }
 
 /**
- * The calls of clients, sorted by invocation. No operation is ignored, because that could make any verdict wrong.
- * Throws an UnknownOperation for one that is not in the vocabulary, and a RefusedOperation if a needed invocation is
- * missing.
+ * Returns the client calls, sorted by invocation. No operation is ever ignored, because that could invalidate any verdict. Throws an UnknownOperation
+ * if an operation is not in the vocabulary, and a RefusedOperation if a required invocation is missing.
  */
 export function callsOf(history: readonly Operation[], vocabulary: Vocabulary): Pair[] {
   const calls = clientPairs(history);
@@ -45,7 +44,7 @@ export function callsOf(history: readonly Operation[], vocabulary: Vocabulary): 
   return calls;
 }
 
-/** Throws an UnknownOperation if the call is not in the vocabulary, and a RefusedOperation if a needed invocation is missing. */
+/** Throws an UnknownOperation if the call is not in the vocabulary, and a RefusedOperation if a required invocation is missing. */
 export function checkCall({ invocation }: Pair, vocabulary: Vocabulary): void {
   if (!vocabulary.functions.includes(invocation.f)) throw new UnknownOperation(invocation, vocabulary);
   if (!vocabulary.needsInvocations || invocation.type === 'invoke') return;

@@ -11,7 +11,7 @@ import type { FileMeaning } from '../history/read-file.ts';
 import { readLogPatterns } from './log-pattern-file.ts';
 import { integerOption, memoryBytes, readOptions, splitList } from './option-values.ts';
 
-/** Adds the options that say how to judge a history. */
+/** Adds the options that control how a history is checked. */
 export function addJudgeOptions(command: Command): Command {
   return command
     .option('--checker <name>', 'only this checker; see `raft-chaos list checkers`')
@@ -47,8 +47,8 @@ export function addJudgeOptions(command: Command): Command {
 }
 
 /**
- * For each option that says how to judge: a function that converts its text into settings of the checkers. `--format` and `--rename` are not among
- * them, because they only say how to read a file.
+ * Maps each checking option to a function that parses its value into checker settings. `--format` and `--rename` are excluded, because they only
+ * control how a file is read.
  */
 const readers = {
   checker: (checker) => ({ checker }),
@@ -68,13 +68,13 @@ const readers = {
   time: (text) => ({ timeMs: parseDurationMs(text, '--time') }),
 } satisfies Readonly<Record<string, (text: string) => Partial<JudgeRequest>>>;
 
-/** The options added by `addJudgeOptions`, as commander returns them. */
+/** The options added by `addJudgeOptions`, as parsed by Commander. */
 export type JudgeArguments = {
   readonly format: HistoryFormat | 'auto';
   readonly rename?: string;
 } & { readonly [name in keyof typeof readers]?: string | boolean };
 
-/** The options of `check` as commander returns them. */
+/** The options of the `check` command, as parsed by Commander. */
 export type CheckArguments = JudgeArguments & {
   readonly workload?: string;
   readonly report?: string;
@@ -82,12 +82,15 @@ export type CheckArguments = JudgeArguments & {
   readonly json?: boolean;
 };
 
-/** Parses the options that say how to judge a history. The file format is not among them, because it may depend on the file. Throws a UsageError. */
+/**
+ * Parses the options that control how a history is checked. The format is excluded, because it may depend on the file. Throws a UsageError if an
+ * option is invalid.
+ */
 export function resolveCheckOptions(given: JudgeArguments): Omit<JudgeRequest, 'format'> {
   return readOptions<JudgeRequest>(readers, given);
 }
 
-/** Returns the given options that say how to judge a history, as arguments for `raft-chaos check`. */
+/** Returns the checking options that were passed to this command, as arguments for `raft-chaos check`. */
 export function judgeWords(command: Command): string[] {
   return command.options.flatMap((option) => {
     const value: unknown = command.getOptionValue(option.attributeName());
@@ -96,12 +99,12 @@ export function judgeWords(command: Command): string[] {
   });
 }
 
-/** Whether the options ask for other checks than those with which a stored run was judged. Limits of time and memory do not. */
+/** Whether the options request different checks from those originally applied to a stored run. Time and memory limits are ignored. */
 export function asksForOther({ memory, time, ...others }: JudgeArguments): boolean {
   return Object.entries(others).some(([name, value]) => Object.hasOwn(readers, name) && value !== undefined);
 }
 
-/** Parses the options that say how to interpret a history file, such as `--rename`. Throws a UsageError. */
+/** Parses the options that control how a history file is interpreted, such as `--rename`. Throws a UsageError if an option is invalid. */
 export function fileMeaning({ rename, partial }: JudgeArguments): FileMeaning {
   const renaming = new Map<string, string>();
   for (const pair of rename?.split(',') ?? []) {
@@ -116,7 +119,7 @@ export function fileMeaning({ rename, partial }: JudgeArguments): FileMeaning {
   return { renaming, isPartial: partial === true };
 }
 
-/** Parses a value in EDN or JSON, such as `0`, `nil` or `"0"`. Any other text stands for itself. */
+/** Parses an EDN or JSON value, such as `0`, `nil` or `"0"`. Anything else is treated as a literal string. */
 function valueOfText(text: string): unknown {
   if (text === 'null') return null;
   try {
@@ -127,7 +130,7 @@ function valueOfText(text: string): unknown {
   }
 }
 
-/** Whether the path is a folder, and so a stored run. Throws a UsageError if it does not exist. */
+/** Whether the path is a folder, and therefore a stored run. Throws a UsageError if the path does not exist. */
 export function isFolder(path: string): boolean {
   const found = statSync(path, { throwIfNoEntry: false });
   if (found !== undefined) return found.isDirectory();

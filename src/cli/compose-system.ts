@@ -3,19 +3,18 @@ import { parse } from 'yaml';
 import { UsageError } from '../base/errors.ts';
 import { type Fields, isRecord, isTexts } from '../base/value-checks.ts';
 
-/** The usual names of compose files, in the order in which docker-compose looks for them. */
+/** The standard Compose file names, in docker-compose's lookup order. */
 export const composeFiles = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'] as const;
 
 /**
- * Converts a docker-compose file to a module that defines a system. The services become the nodes. The module contains what the file tells: the
- * project, replicas, the port, a health check by HTTP, and which services only support others. Services with a profile, and those that end after
- * their work, do not become nodes.
+ * Converts a Compose file to a system definition module, in which the services become nodes. The module captures the project name, replicas, port and
+ * HTTP health check, and records which services are only dependencies. Services with a profile and one-shot services are skipped.
  */
 export function systemOfCompose(path: string, text: string, environment: NodeJS.ProcessEnv): string {
   const { name, services } = composeProject(path, text, environment);
   const needs = new Map(services.map((service) => [service.name, service.needs]));
   const isNeeded = (name: string): boolean => [...needs.values()].some((all) => all.includes(name));
-  // Clients use only the services that no other service needs. If every service is needed by another one, clients use all of them.
+  // Clients talk only to services that no other service depends on. If there are no such services, clients talk to all of them.
   const serving = services.some((one) => !isNeeded(one.name))
     ? services.filter((one) => !isNeeded(one.name))
     : services;
@@ -47,7 +46,7 @@ ${health === null ? '' : `  ready: { node: (node) => node.get(${quoted(health)})
 
 interface ComposeService {
   readonly name: string;
-  /** The names of the nodes that the containers of this service become. */
+  /** The node names for this service's containers. */
   readonly nodes: readonly string[];
   readonly needs: readonly string[];
   readonly port: number | null;
@@ -102,7 +101,7 @@ function serviceOf(name: string, { deploy, scale, depends_on, ports, expose, hea
   };
 }
 
-/** The port inside the container: of `8080:80`, `127.0.0.1:8080:80/tcp`, `{ target: 80 }` and `80` it is 80. */
+/** Returns the container port. For example, `8080:80`, `127.0.0.1:8080:80/tcp`, `{ target: 80 }` and `80` all yield 80. */
 function portOf(port: unknown): unknown {
   return isRecord(port) ? port['target'] : /(\d+)(?:\/\w+)?$/.exec(String(port))?.[1];
 }

@@ -19,7 +19,7 @@ export interface Judgement {
   page(): Promise<string>;
 }
 
-/** Judges a stored run by the checkers of its workload, or as the options ask. */
+/** Judges a stored run with its workload's checkers, unless the options select different ones. */
 export async function judgeFolder(folder: string, given: CheckArguments, warn: Warn): Promise<Judgement> {
   await askedWorkload(given.workload);
   const asked = resolveCheckOptions(given);
@@ -33,7 +33,7 @@ export async function judgeFolder(folder: string, given: CheckArguments, warn: W
   };
   if (asksForOther(given)) return judged(judgeHistory(operations, request));
   const results = judgeRun(options, operations, request);
-  // A run whose controller died has no verdict yet, so the new verdict is stored in its folder. If it cannot be stored, it is still printed.
+  // If the controller died, the run has no verdict yet, so save the new one in the run folder. The verdict is printed even if saving fails.
   if (fileIn(folder, runFiles.results) === null) {
     try {
       writeRunJson(folder, runFiles.results, results);

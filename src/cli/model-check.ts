@@ -50,8 +50,8 @@ export async function checkModel(given: CheckArguments): Promise<number> {
 }
 
 /**
- * The exit status of a search. It is 0 only if the search covered all that was requested: all states, all states up to a depth, or a number
- * of walks.
+ * Returns the exit status for a search. It is 0 only if the search covered everything requested: all states, all states up to a given depth, or a
+ * given number of walks.
  */
 function statusOfSearch(result: SearchResult<unknown, unknown>, { strategy }: SearchSettings): number {
   const outcomes = result.findings.map((finding) => outcomeOf(result, finding));
@@ -73,12 +73,12 @@ function stopReason({ timeMs, memoryBytes }: SearchSettings, secondsSince: () =>
   return () => {
     if (interrupt.requested) return 'interrupt';
     if (timeMs !== null && secondsSince() * 1000 > timeMs) return 'time';
-    // `rss` is the memory of the whole process, with all threads and the models themselves.
+    // `rss` covers the whole process, including all threads and the models themselves.
     return process.memoryUsage.rss() > memoryBytes ? 'memory' : null;
   };
 }
 
-/** Throws an error if the file for the diagram cannot be written. Called before the search, which may take hours. */
+/** Throws if the diagram file is not writable. Called up front, because the search may take hours. */
 function checkWritable(file: string): void {
   try {
     checkOutput(file);
@@ -87,7 +87,7 @@ function checkWritable(file: string): void {
   }
 }
 
-/** Writes the diagram of a counterexample or example into a file. Returns an exit status for this step alone. */
+/** Writes a diagram of a counterexample or example to a file. Returns the exit status for this step only. */
 function drawDiagram(terminal: Terminal, { model, result }: CheckReport, file: string): number {
   const shown = result.findings.filter(({ path }) => path !== null);
   const finding = shown.find(({ property }) => property.expectation !== 'sometimes') ?? shown.at(-1);

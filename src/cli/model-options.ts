@@ -10,9 +10,9 @@ import { addScopeOptions, refuseAllBut, resolveScope, type ScopeArguments } from
 import { integerOption, memoryBytes } from './option-values.ts';
 import { ownModel, ownModelModule } from './own-model.ts';
 
-/** The options that choose a model, as commander returns them. */
+/** The model selection options, as parsed by commander. */
 export interface ModelArguments extends ScopeArguments {
-  /** The module of a user's model; undefined for the Raft model. */
+  /** Path to a user-defined model's module, or undefined for the Raft model. */
   readonly model?: string;
 }
 

@@ -21,7 +21,7 @@ export function reportLines(report: CheckReport): string[] {
   return lines;
 }
 
-/** Returns a warning for each `sometimes` property without an example. The search was then too small to show much. */
+/** Returns a warning for each `sometimes` property that has no example. A missing example suggests that the search was too small to be meaningful. */
 export function warnings({ result, settings }: CheckReport): string[] {
   const [where, more] =
     settings.strategy === 'simulation'
@@ -32,7 +32,7 @@ export function warnings({ result, settings }: CheckReport): string[] {
   );
 }
 
-/** The report as JSON. Each step has its action and the data for a diagram. */
+/** Returns the report as JSON. Each step includes its action and diagram data. */
 export function reportJson({ model, result, settings, seconds }: CheckReport): unknown {
   const { findings, ...counts } = result;
   return {
@@ -67,7 +67,7 @@ function pathJson(model: Model<unknown, unknown>, path: Path<unknown, unknown>):
   };
 }
 
-/** The names of the `sometimes` properties for which a search found no example. Empty if the search was complete or found a violation. */
+/** Returns the names of the `sometimes` properties that the search found no example for. Empty if the search was exhaustive or found a violation. */
 function withoutExample(result: SearchResult<unknown, unknown>): string[] {
   const outcomes = result.findings.map((finding) => outcomeOf(result, finding));
   if (outcomes.includes('violated')) return [];
@@ -76,7 +76,7 @@ function withoutExample(result: SearchResult<unknown, unknown>): string[] {
     .map(({ property }) => property.name);
 }
 
-/** Describes how much was searched, beginning with the reason if the search ended early. */
+/** Describes the search's coverage. If the search stopped early, the description starts with the reason. */
 function coverage({ result, settings }: CheckReport): string {
   const { cut, completeDepth, strategy } = result;
   const upTo = strategy === 'bfs' ? ` Every state up to depth ${completeDepth} has been seen.` : '';

@@ -10,7 +10,7 @@ import { sorted } from '../raft/protocol/configuration.ts';
 import type { Configuration } from '../raft/protocol/messages.ts';
 import { flagOf, integerOption, readOptions, repeated } from './option-values.ts';
 
-/** For each numeric limit of the model: what it counts, and its smallest and largest allowed value. */
+/** The model's numeric limits, each with a description and its minimum and maximum allowed values. */
 const limits = {
   broadcasts: ['how many messages clients broadcast', 0, 20],
   reads: ['how many reads clients ask for', 0, 10],
@@ -23,14 +23,14 @@ const limits = {
   heartbeats: ['how many heartbeats a leader sends', 0, 100],
 } as const satisfies { readonly [name in keyof RaftScope]?: readonly [about: string, low: number, high: number] };
 
-/** The options that limit the events of the Raft model, as commander returns them. */
+/** The options that bound the Raft model's events, as parsed by commander. */
 export type ScopeArguments = {
   readonly nodes?: string;
   readonly members?: string;
   readonly network?: NetworkKind;
   readonly lossy?: boolean;
   readonly change?: readonly string[];
-  /** Whether crashed nodes start again: true unless `--no-recovery` is given. `lostWrites` depends on `--no-lost-writes` in the same way. */
+  /** Whether crashed nodes restart. True unless `--no-recovery` is given. Likewise, `lostWrites` is true unless `--no-lost-writes` is given. */
   readonly recovery: boolean;
   readonly lostWrites: boolean;
   readonly prevote?: boolean;
@@ -100,8 +100,8 @@ export function resolveScope(given: ScopeArguments): RaftScope {
 }
 
 /**
- * The maximum number of nodes with `--symmetry`, which treats states as equal if they differ only in the order of the nodes. Each state is compared
- * in all orders. Five nodes have 120 orders, and more would be too slow.
+ * The maximum number of nodes allowed with `--symmetry`, which treats states as equal if they differ only by a permutation of the nodes. Each state
+ * is compared under every permutation. Five nodes already have 120 permutations, and more would be too slow.
  */
 const mostAlike = 5;
 
@@ -129,7 +129,7 @@ function parseMembers(text: string, nodes: number): Configuration {
   });
 }
 
-/** Throws a UsageError for every scope option that is not in `allowed`, because it would have no effect. */
+/** Throws a UsageError if any scope option outside `allowed` is set, because it would have no effect. */
 export function refuseAllBut(allowed: readonly string[], given: ScopeArguments, takes: string): void {
   const stray = addScopeOptions(new Command()).options.filter((option) => {
     const name = option.attributeName() as keyof ScopeArguments;

@@ -7,7 +7,7 @@ import { writeNight } from '../report/night/write-night.ts';
 import type { Terminal } from './terminal.ts';
 
 export interface NightEnding {
-  /** Whether all runs of this night are finished, on all machines. */
+  /** Whether all of the night's runs have finished, on every machine. */
   readonly isWhole: boolean;
   readonly wasStopped: boolean;
 }
@@ -18,7 +18,7 @@ export interface NightOutput {
   readonly json?: boolean;
 }
 
-/** Summarizes all runs of one night of `raft-chaos nightly`, writes a page about them, and stores the failures for later nights. */
+/** Summarizes one night of `raft-chaos nightly`, writes its report page, and records the failures for later nights. */
 export function concludeNight(
   terminal: Terminal,
   night: StoredNight,

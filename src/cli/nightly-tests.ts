@@ -19,28 +19,28 @@ import {
   type RunArguments,
 } from './run-options.ts';
 
-/** The tests of a night, with the options of `command`. Throws a UsageError if one of them is invalid. */
+/** Returns the night's tests, with the options from `command` applied. Throws a UsageError if any test is invalid. */
 export async function testsOf(command: Command, asked: string | readonly Matrix[] | undefined, isDocker: boolean) {
   const { system, backend } = command.opts<RunArguments>();
   const matrices = asked === undefined ? defaultTests(await askedSystem(system), backend, isDocker) : matricesIn(asked);
   const tests = new Map<string, PlannedTest>();
   for (const words of matrices.flatMap((matrix) => combinations(matrix, command))) {
     const test = await plannedTest(words, isDocker);
-    // Two tests may have become equal, because an option of the command line replaces their own values. Only one of them is kept.
+    // Command-line overrides can make two tests identical. Keep only one of them.
     tests.set(test.name, test);
   }
   return [...tests.values()];
 }
 
 /**
- * Faults that are difficult for Raft. They isolate every new leader, and delay messages so long that they arrive in a later term. Random
- * swarms rarely combine both.
+ * Faults that are especially hard on Raft: every new leader is isolated, and messages are delayed until a later term. Random swarms rarely combine
+ * the two.
  */
 export const hardForRaft = 'network:fault=reorder,partition:shape=isolate-leader:every=election';
 
 /**
- * The default tests: every workload under the default faults, and each fault alone. Systems that can be simulated are also tested in swarms, which
- * are many simulated runs with random options. This project's own Raft node is also tested under faults that are difficult for Raft.
+ * Returns the default tests: every workload under the default faults, and each fault on its own. Systems that support simulation are also tested in
+ * swarms (many simulated runs with random options). The built-in Raft node is additionally tested under `hardForRaft`.
  */
 function defaultTests(system: LoadedSystem | undefined, backend: string, isDocker: boolean): readonly Matrix[] {
   const definition = system?.definition ?? ownSystem;
@@ -75,8 +75,8 @@ function parsed(text: string): unknown {
 }
 
 /**
- * Returns a command line for each combination of the values that a test lists for its options. Options of the command line and the environment take
- * precedence over those of the test. Options of the shared configuration are used only if the test does not set them.
+ * Returns one command line for each combination of a test's option values. Command-line and environment options override the test's options, which in
+ * turn override the shared configuration.
  */
 function combinations(matrix: Matrix, command: Command): readonly (readonly string[])[] {
   const settings = addRunOptions(new Command()).options.map((option) => option.attributeName());
@@ -103,7 +103,7 @@ function combinations(matrix: Matrix, command: Command): readonly (readonly stri
   return all;
 }
 
-/** Parses a command line of `raft-chaos run` into a test. Throws a UsageError. */
+/** Parses a `raft-chaos run` command line into a test. Throws a UsageError if it is invalid. */
 export async function plannedTest(words: readonly string[], isDocker: boolean): Promise<PlannedTest> {
   const given = argumentsIn(words);
   const system = await askedSystem(given.system);
@@ -111,7 +111,7 @@ export async function plannedTest(words: readonly string[], isDocker: boolean): 
   const backend = possible === 'sim' || (possible === 'auto' && !isDocker) ? 'sim' : 'docker';
   const modules = { ...(system === undefined ? {} : { system }), ...(await askedWorkload(given.workload)) };
   const options = givenOptions({ ...given, ...(await askedNemeses(given.nemesis)) }, backend, modules);
-  // A swarm makes many simulated runs. It draws the options that are not given at random for each run.
+  // A swarm executes many simulated runs, randomizing the unspecified options for each one.
   const isSwarm = backend === 'sim' && given.seed === undefined;
   const { workload, nodes, nemeses, bug, timeLimitMs } = (isSwarm ? drawOptions : completeOptions)(options, 0);
   const isDrawn = (option: unknown): boolean => isSwarm && option === undefined;
@@ -141,10 +141,10 @@ function argumentsIn(words: readonly string[]): RunArguments {
   }
 }
 
-/** The options whose values have a fixed place in the name of a test. All other options follow with their names and values. */
+/** The options whose values appear at fixed positions in a test's name. All other options are appended as name and value. */
 const named = ['--backend', '--system', '--workload', '--nemesis', '--nodes', '--bug'];
 
-/** The name of a test, such as `redis register, 3 nodes, partition,kill, rate 500`. Different tests have different names. */
+/** Returns a unique name for a test, such as `redis register, 3 nodes, partition,kill, rate 500`. */
 function nameOf(test: Pick<PlannedTest, 'backend' | NamedPart>, words: readonly string[]): string {
   const { backend, system, workload, nemesis, nodes, bug } = test;
   const others = words.flatMap((word, at) => {

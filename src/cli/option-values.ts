@@ -1,9 +1,9 @@
 import { UsageError } from '../base/errors.ts';
 
-/** For each option, by its long name in camel case, a function that turns its text into settings. */
+/** Maps each option's long name, in camel case, to a function that parses its value into settings. */
 type OptionReaders<Settings> = Readonly<Record<string, (text: string) => Partial<Settings>>>;
 
-/** The settings of all given options. Options without a value are `true` in `given`. Throws a UsageError. */
+/** Parses the given options into settings. Flags without a value appear as `true` in `given`. Throws a UsageError if a value is invalid. */
 export function readOptions<Settings>(
   readers: OptionReaders<Settings>,
   given: Readonly<Record<string, unknown>>,
@@ -15,12 +15,12 @@ export function readOptions<Settings>(
   return Object.assign({}, ...read);
 }
 
-/** Converts `timeLimit` to `--time-limit`. */
+/** Converts an option name to its flag, such as `timeLimit` to `--time-limit`. */
 export function flagOf(name: string): string {
   return `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 }
 
-/** For commander: collects the values of an option that may be given several times. */
+/** A commander callback that collects the values of a repeatable option. */
 export function repeated(value: string, before: readonly string[] = []): readonly string[] {
   return [...before, value];
 }

@@ -6,7 +6,7 @@ export interface OwnModelParameters {
   readonly file: string;
 }
 
-/** Loads the model of a user's module. Each thread of a search calls this. */
+/** Loads a model from a user's module. Called by each search thread. */
 export async function ownModel({ file }: OwnModelParameters): Promise<Model<unknown, unknown>> {
   const model = (await loadModule('--model', file)) as Partial<Model<unknown, unknown>> | null;
   if (typeof model?.initialStates === 'function') return model as Model<unknown, unknown>;

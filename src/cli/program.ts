@@ -6,14 +6,11 @@ import { readSettings } from './settings.ts';
 import { exitStatus, inJson, Terminal } from './terminal.ts';
 
 interface CommandModule {
-  /** Adds the options and the action of a command. The action passes its exit status to `exit`. */
+  /** Registers the command's options and action. The action passes its exit status to `exit`. */
   configure(command: Command, exit: (status: number) => void): void;
 }
 
-/**
- * The description of each command. It is not in the command's module, which is loaded only when the command is used: loading all modules
- * takes half a second.
- */
+/** Command descriptions. They live here because command modules are loaded lazily: loading them all takes half a second. */
 const summaries: Readonly<Record<string, string>> = {
   init: 'write raft-chaos.config.ts and system.ts into this directory, to begin a test of your own system with',
   run: 'run a workload against a cluster while a nemesis hurts it, judge what happened, write a report',
@@ -81,7 +78,7 @@ export async function runCommandLine(words: readonly string[]): Promise<number> 
   try {
     await program.parseAsync([...words], { from: 'user' });
   } catch (error) {
-    // Commander also throws an error after it has printed a requested help text. This is no failure.
+    // Commander also throws after printing help on request, which is not a failure.
     if (error instanceof CommanderError && error.exitCode === 0) return exitStatus.valid;
     return failed(words, error);
   }
@@ -91,7 +88,7 @@ export async function runCommandLine(words: readonly string[]): Promise<number> 
 /** Reports why a command failed, as text and, with `--json`, as JSON. Returns the exit status. */
 export function failed(words: readonly string[], thrown: unknown): number {
   const terminal = new Terminal();
-  // Errors of commander are not printed again, because commander has already printed their messages.
+  // Commander has already printed its own errors, so do not print them again.
   const isPrinted = thrown instanceof CommanderError;
   const error = isPrinted ? new UsageError(thrown.code, thrown.message) : asChaosError(thrown, 'internal error');
   const status = isPrinted ? exitStatus.usage : terminal.fail(error);

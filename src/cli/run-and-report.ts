@@ -20,9 +20,11 @@ import { endingSignals, exitStatusOf, inJson, statusOfRun, type Terminal } from 
 export interface RunRequest extends Omit<StoredRunRequest, 'say' | 'progress'> {
   /** Whether the caller prints the verdict as JSON. */
   readonly json: boolean;
-  /** Whether to delete the traces of a valid run once its report is written. Traces take nine tenths of the space of a run folder. */
+  /** Whether to delete a valid run's traces once its report is written. Traces account for 90% of a run folder's size. */
   readonly discardTraces?: boolean;
-  /** Compares a repeated run with the original one. Returns an error if they differ, otherwise null. Not called for failed runs. */
+  /**
+   * Compares a repeated run with the original. Returns an error if they differ, or null otherwise. Not called if the harness failed during the run.
+   */
   readonly compare?: (run: StoredRun) => ChaosError | null;
 }
 
@@ -34,8 +36,8 @@ export interface FinishedRun {
 }
 
 /**
- * Makes a run, stores its report, and prints the outcome. The outcome is printed last, when nothing can fail any more, so that the text,
- * the exit status and the JSON agree. Never rejects.
+ * Executes a run, stores its report, and prints the outcome. Printing comes last, once nothing else can fail, to keep the text, the exit status and
+ * the JSON consistent. Never rejects.
  */
 export async function runAndReport(terminal: Terminal, request: RunRequest): Promise<FinishedRun> {
   const { json: asJson, compare, discardTraces = false, ...wanted } = request;
@@ -50,7 +52,7 @@ export async function runAndReport(terminal: Terminal, request: RunRequest): Pro
     const run = await withReport(stored, compare, discardTraces);
     return ended(terminal, run, asJson);
   } catch (error) {
-    // The error is reported and not thrown, so that one failed run does not prevent the runs after it.
+    // Report the error instead of throwing it, so that one failed run does not abort the remaining runs.
     const failure = asChaosError(error, 'run');
     const status = terminal.fail(failure);
     return {
@@ -63,7 +65,7 @@ export async function runAndReport(terminal: Terminal, request: RunRequest): Pro
   }
 }
 
-/** Writes the report of a run. If a file cannot be written, the run is marked as failed in its other files and in the exit status. */
+/** Writes a run's report. If a file cannot be written, the failure is recorded in the run's other files and reflected in the exit status. */
 async function withReport(
   stored: StoredRun,
   compare: RunRequest['compare'],
@@ -85,7 +87,7 @@ function ended(terminal: Terminal, run: StoredRun, asJson: boolean): FinishedRun
   const { folder, historySha256, results, failure, test } = run;
   const status = statusOfRun(results.valid, failure);
   terminal.status('');
-  // If the harness failed, the verdict on the system counts only if it is an anomaly.
+  // If the harness failed, the verdict stands only if an anomaly was found.
   const isVerdict = status === exitStatusOf(results.valid);
   if (isVerdict && !asJson) printVerdict(terminal, run);
   if (failure !== null && !(isVerdict && isStop(failure))) terminal.fail(failure);
@@ -100,13 +102,13 @@ function ended(terminal: Terminal, run: StoredRun, asJson: boolean): FinishedRun
   };
 }
 
-/** The number of anomalies that are printed. The report has more. */
+/** The maximum number of anomalies to print. The report lists more. */
 const mostAnomalies = 5;
 
 function printVerdict(terminal: Terminal, { folder, results, test, historySha256 }: StoredRun): void {
-  // The result of the checker `faults` is left out, because a later line describes the faults in more detail.
+  // Omit the `faults` checker's result, because the faults are described in more detail below.
   const { faults: _, ...checkers } = results.checkers;
-  // Prints one sentence per line.
+  // Print one sentence per line.
   const [first = '', ...others] = results.valid === true ? established(checkers) : [results.summary];
   terminal.printVerdict(results.valid, first);
   for (const sentence of others) terminal.print(`  ${sentence}`);
@@ -122,7 +124,7 @@ function printVerdict(terminal: Terminal, { folder, results, test, historySha256
       `  ... ${more} more ${more === 1 ? 'is' : 'are'} in the report${unlisted === 0 ? '' : `, and ${counted(unlisted, 'other is', 'others are')} only counted`}`,
     );
   }
-  // Checkers without a verdict are listed here, unless the whole verdict is unknown: its summary already names them.
+  // List the checkers that reached no verdict. If the overall verdict is unknown, the summary already names them.
   const missing = results.valid === 'unknown' ? [] : unjudged(results);
   for (const [name, reason] of missing) terminal.print(`  could not be judged by ${name}: ${reason}`);
   const effective = results.faults.filter((fault) => fault.effective).length;
@@ -154,9 +156,9 @@ function printDetached(terminal: Terminal, detached: readonly DetachedNode[], en
 }
 
 /**
- * Removes the handlers of signals such as Ctrl-C while a run is judged, and restores them afterwards. Judging keeps the thread busy, so that handlers
- * could not run. Without handlers, the operating system ends the process at once. Nothing is lost by that: the history is stored, and the watchdog
- * removes leftover containers.
+ * Removes the handlers for signals such as Ctrl-C while a run is being judged, and restores them afterwards. Judging blocks the thread, so the
+ * handlers would not get to run. With no handlers installed, the operating system terminates the process immediately. This is safe: the history is
+ * already stored, and the watchdog removes any leftover containers.
  */
 class SignalHandlers {
   #suspended: (() => void)[] = [];

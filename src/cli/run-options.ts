@@ -76,8 +76,8 @@ export function addRunOptions(command: Command): Command {
 }
 
 /**
- * Parses the options of a run. For the backend `auto`, it also chooses a backend, and tells `say` which one and why. `complete` throws a UsageError
- * if options contradict each other; it is called before Docker is contacted.
+ * Parses a run's options. If the backend is `auto`, also picks a backend and reports the choice and the reason through `say`. `complete` is called
+ * before Docker is contacted, and throws a UsageError if the options conflict.
  */
 export async function runOptionsOf(
   given: RunArguments,
@@ -93,7 +93,7 @@ export async function runOptionsOf(
   return givenOptions(given, await resolveBackend(asked, say), modules);
 }
 
-/** The parser of each option that sets a value of the run. */
+/** Parsers for the options that configure a run. */
 const readers = {
   nodes: (text) => ({ nodeCount: integerOption('--nodes', text, 1, mostNodes) }),
   nemesis: (text) => ({ nemeses: text.split(',').filter((spec) => spec !== '' && spec !== 'none') }),
@@ -125,13 +125,13 @@ const readers = {
 } satisfies Readonly<Record<string, (text: string) => Partial<GivenOptions>>>;
 const bugNames = (ownSystem.observer?.bugs ?? []).map(({ name }) => name);
 
-/** The options of `run` as commander returns them: texts, or undefined. */
+/** The `run` options as returned by commander: strings, or undefined if not given. */
 export type RunArguments = {
   readonly backend: string;
   readonly option?: readonly string[];
 } & { readonly [name in keyof typeof readers | 'system' | 'workload' | 'seed']?: string };
 
-/** Parses all options, before anything is started. Throws a UsageError. */
+/** Parses all options before anything is started. Throws a UsageError if any is invalid. */
 export function givenOptions(
   given: RunArguments,
   backend: RunOptions['backend'],
@@ -145,7 +145,7 @@ export function givenOptions(
   };
 }
 
-/** Loads the module that `--system` names. Returns undefined for this project's own Raft node. */
+/** Loads the module specified by `--system`. Returns undefined for the built-in Raft node. */
 export async function askedSystem(name: string | undefined): Promise<LoadedSystem | undefined> {
   if (name === undefined || name === 'raft') return undefined;
   if (/[./\\]/.test(name)) return loadSystem(name);
@@ -153,8 +153,8 @@ export async function askedSystem(name: string | undefined): Promise<LoadedSyste
 }
 
 /**
- * Loads the system that a stored run has tested. Returns undefined for this project's own Raft node. The user must name the module of any other
- * system. Modules that the run folder names are never loaded, because the folder may come from a stranger.
+ * Loads the system that a stored run tested. Returns undefined for the built-in Raft node. For any other system, the user must specify the module.
+ * Module paths recorded in the run folder are never loaded, because the folder may be untrusted.
  */
 export async function systemOfRun(
   { foreign, system: name }: RunOptions,
@@ -171,7 +171,7 @@ export async function systemOfRun(
   });
 }
 
-/** Loads the user's own nemeses among those that `--nemesis` lists, and replaces the path of each schedule file by the schedule. */
+/** Loads any user-defined nemeses listed in `--nemesis`, and replaces each schedule file path with the schedule itself. */
 export async function askedNemeses(list: string | undefined): Promise<{ readonly nemesis?: string }> {
   if (list === undefined) return {};
   const asked = list.split(',').map(async (spec) => {
@@ -181,14 +181,14 @@ export async function askedNemeses(list: string | undefined): Promise<{ readonly
   return { nemesis: (await Promise.all(asked)).flat().join(',') };
 }
 
-/** Splits a text such as `isolation=serializable` at the first equals sign. */
+/** Splits a string such as `isolation=serializable` at the first equals sign. */
 function nameAndValue(text: string): readonly [name: string, value: string] {
   const at = text.indexOf('=');
   if (at > 0) return [text.slice(0, at), text.slice(at + 1)];
   throw badOption('--option', text, 'NAME=VALUE');
 }
 
-/** Resolves `--workload`. If it names a module, the module is loaded. */
+/** Resolves `--workload`, loading the module if the value is a path. */
 export async function askedWorkload(
   asked: string | undefined,
 ): Promise<Pick<GivenOptions, 'workload' | 'workloadModule'>> {

@@ -4,8 +4,8 @@ import { isRecord } from '../base/value-checks.ts';
 import { type Config, loadConfig } from '../controller/config.ts';
 
 /**
- * Reads options from environment variables and from the project's configuration. The command line takes precedence, then the environment,
- * then the configuration. `loadAll` loads the options of all commands.
+ * Reads options from environment variables and the project configuration. The command line takes precedence over the environment, which takes
+ * precedence over the configuration. `loadAll` loads every command's options.
  */
 export function readSettings(program: Command, loadAll: () => Promise<void>): void {
   program.option(
@@ -14,7 +14,7 @@ export function readSettings(program: Command, loadAll: () => Promise<void>): vo
   );
   program.hook('preAction', async (_, command) => {
     const config = await loadConfig(program.opts<{ config?: string }>().config ?? environment('RAFT_CHAOS_CONFIG'));
-    // The configuration may contain options of any command, so all of them must be known.
+    // The configuration may set options for any command, so all commands must be loaded.
     if (Object.keys(config).length > 0) await loadAll();
     const settings = settingsOf(config, program, command);
     for (const option of command.options) {
@@ -28,12 +28,12 @@ export function readSettings(program: Command, loadAll: () => Promise<void>): vo
   });
 }
 
-/** An empty variable counts as missing, because CI systems cannot unset variables. */
+/** Treats an empty variable as unset, because CI systems cannot unset variables. */
 function environment(name: string): string | undefined {
   return process.env[name] || undefined;
 }
 
-/** The variable of an option, such as `RAFT_CHAOS_TIME_LIMIT` for `--time-limit`. */
+/** Returns an option's environment variable name, such as `RAFT_CHAOS_TIME_LIMIT` for `--time-limit`. */
 function variableOf(option: Option): string {
   return `RAFT_CHAOS_${option.name().replaceAll('-', '_').toUpperCase()}`;
 }
@@ -46,8 +46,7 @@ function settingsOf(config: Config, program: Command, command: Command): Readonl
   for (const name of Object.keys(config)) if (!known.includes(name)) throw unknownSetting(name, known);
   const name = configNameOf(command);
   const given = config[name];
-  // `shrink` is both a command and an option of `run`. If the value is an object, it contains options of the command. Any other value is that of the
-  // option.
+  // `shrink` is both a command and a `run` option. An object value holds the command's options, while any other value sets the `run` option.
   if (given !== undefined && !isRecord(given) && !shared.includes(name)) {
     throw new UsageError('bad-config', `the configuration has no options under ${name}`, {
       remedy: `Write ${name}: { ${optionNames(command)[0]}: ... }.`,
@@ -69,7 +68,7 @@ function allCommands(command: Command): Command[] {
   return command.commands.length === 0 ? [command] : command.commands.flatMap(allCommands);
 }
 
-/** The name of a command in the configuration, such as `modelCheck` for `model check`. */
+/** Returns a command's configuration key, such as `modelCheck` for `model check`. */
 function configNameOf(command: Command): string {
   const { parent } = command;
   if (parent?.parent == null) return command.name();
@@ -80,11 +79,11 @@ function optionNames(command: Command): string[] {
   return command.options.map((option) => option.attributeName());
 }
 
-/** Converts a value from the configuration or the environment to the value that commander returns for the same option on a command line. */
+/** Converts a configuration or environment value to what commander would return if the option were given on the command line. */
 function valueFor({ required, optional, parseArg }: Option, value: unknown): unknown {
   if (!required && !optional) return value === true || (typeof value === 'string' && !/^(0|false|no)?$/i.test(value));
   const values = Array.isArray(value) ? value : [value];
-  // Objects are the tests of a night. They cannot be written on a command line, and are returned unchanged.
+  // Object values describe a night's tests. They have no command-line form, so return them unchanged.
   if (values.some((each) => typeof each === 'object')) return value;
   if (parseArg === undefined) return values.join(',');
   return values.reduce<unknown>((before, each) => parseArg(String(each), before), undefined);

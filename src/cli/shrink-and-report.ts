@@ -15,20 +15,20 @@ import { exitStatus, type Terminal } from './terminal.ts';
 
 export interface ShrinkWish {
   readonly options: RunOptions;
-  /** The system that the run tests. Undefined for this project's own Raft node. */
+  /** The system under test, or undefined for the built-in Raft node. */
   readonly system: LoadedSystem | undefined;
   readonly budgetMs: number;
-  /** The command-line option with which the user can give the search more time. */
+  /** The command-line option that gives the search more time. */
   readonly budgetOption: '--budget' | '--shrink';
   readonly modules: Omit<UserModules, 'system'>;
   readonly runsDirectory: string;
   readonly json: boolean;
-  /** Stops the search early. The smallest run so far is kept, unless the stop is immediate. */
+  /** Stops the search early. The smallest run found so far is kept, unless the stop is forced. */
   readonly interrupt: Interrupt;
   /** The results of the original run. */
   readonly results: Results;
   readonly operations: readonly Operation[];
-  /** A text for the user that explains why a repetition of the run may differ from the original, and what to do then. */
+  /** A user-facing message that explains why a replay may differ from the original run, and what to do about it. */
   readonly ifDifferent: string;
 }
 
@@ -38,8 +38,8 @@ export interface ShrunkAndReported {
 }
 
 /**
- * The additional time for finding the point of no return after shrinking, as a share of the time budget. From the point of no return on, the failure
- * of a run is inevitable.
+ * Extra time for finding the point of no return after shrinking, as a fraction of the time budget. The point of no return is the moment at which a
+ * run's failure becomes inevitable.
  */
 const moreForNoReturn = 1 / 2;
 
@@ -87,7 +87,7 @@ export async function shrinkAndReport(terminal: Terminal, wish: ShrinkWish): Pro
   );
   const noReturnSentence =
     noReturn === null ? whyNoNoReturn(wish, isOver() ? noReturnMs : null) : noReturnInWords(noReturn);
-  // The first Ctrl-C ends only the search. The final run has its own interrupt, so that it still runs to its end.
+  // The first Ctrl-C stops only the search. The final run gets its own interrupt so that it can still complete.
   const toTheEnd = new Interrupt();
   interrupt.onForce(() => toTheEnd.force());
   const same = { options: run, system: system?.definition, command: '', runsDirectory, interrupt: toTheEnd, json };
@@ -109,8 +109,8 @@ function unlessForced<T>(interrupt: Interrupt, work: Promise<T>): Promise<T> {
 }
 
 /**
- * Explains why the search did not find the point of no return, from which on a failure is inevitable. `timeMs` is the time limit if it was reached,
- * otherwise null.
+ * Explains why the search did not find the point of no return (the moment at which the failure became inevitable). `timeMs` is the time limit if the
+ * search hit it, or null otherwise.
  */
 function whyNoNoReturn({ interrupt, budgetOption }: ShrinkWish, timeMs: number | null): string {
   const what = 'The point of no return was not found';
@@ -124,7 +124,7 @@ function whyNotShrunk({ smallest, tried, isMinimal }: Shrunk): string {
   return isMinimal ? `the run is as small as it gets, as ${tried} runs show` : `none of ${tried} runs was smaller`;
 }
 
-/** Whether a run is smaller than another in at least one printed figure: duration, faults, operations or nodes. */
+/** Whether one run is smaller than another in at least one of the displayed metrics: duration, faults, operations or nodes. */
 function isSmaller(size: Size, than: Size): boolean {
   const isShorter = size.seconds < than.seconds && durationInWords(size) !== durationInWords(than);
   return isShorter || size.faults < than.faults || size.operations < than.operations || size.nodes < than.nodes;

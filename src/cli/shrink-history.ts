@@ -13,21 +13,21 @@ import type { ShrunkAndReported } from './shrink-and-report.ts';
 import { exitStatus, interruptibly, type Terminal } from './terminal.ts';
 
 export interface HistoryWish {
-  /** The folder of a run or the file of a history. The smaller history is written into the folder, or next to the file. */
+  /** Path to a run folder or a history file. The shrunk history is written inside the folder or next to the file. */
   readonly path: string;
-  /** The record of the run; null for a file. */
+  /** The run's test record, or null for a history file. */
   readonly test: TestRecord | null;
   readonly operations: readonly Operation[];
   readonly judge: (history: readonly Operation[]) => Results;
-  /** The options with which `check` judges the smaller history in the same way. */
+  /** Returns the options that make `check` judge the shrunk history the same way as the original. */
   readonly checkOptions: (small: SmallerHistory) => readonly string[];
   readonly budgetMs: number;
   readonly json: boolean;
 }
 
 /**
- * Shrinks the history of a run that cannot be repeated: removes operations that are not needed to show the anomaly, and writes the rest with a
- * report.
+ * Shrinks the history of a run that cannot be repeated. Removes operations that are not needed to demonstrate the anomaly, then writes the shrunk
+ * history and a report.
  */
 export async function shrinkHistory(terminal: Terminal, wish: HistoryWish): Promise<ShrunkAndReported> {
   const { path, test, operations, judge, budgetMs, json } = wish;
@@ -68,9 +68,9 @@ export async function shrinkHistory(terminal: Terminal, wish: HistoryWish): Prom
 
 const endedEarly = 'the search was ended early: it may find a smaller history with more time (--budget)';
 
-/** The files into which a smaller history and its report are written. */
+/** The output paths for a shrunk history and its report. */
 interface Place {
-  /** The path that the user must give to `raft-chaos check` to judge the smaller history. */
+  /** The path to pass to `raft-chaos check` to judge the shrunk history. */
   readonly checked: string;
   readonly history: string;
   readonly report: string;
@@ -90,12 +90,10 @@ function besideFile(path: string): Place {
   return { checked: history, history, report: `${stem}.html`, write };
 }
 
-/**
- * Prepares a new run folder for the smaller history, inside the folder of the original run. `raft-chaos check` then uses the same checkers for both.
- */
+/** Creates a run folder for the shrunk history inside the original run's folder, so that `raft-chaos check` uses the same checkers for both. */
 function insideRun(folder: string, test: TestRecord, results: Results): Place {
   const smallest = join(folder, 'smallest');
-  // `namesIn` throws if `smallest` is a symbolic link. The folder may come from a stranger, and a link could lead to any other folder.
+  // `namesIn` throws if `smallest` is a symlink. The folder may be untrusted, and a symlink could point anywhere.
   namesIn(folder, 'smallest');
   makeDirectories(smallest);
   const { name, runId, startedAt, command, options, versions, cluster, traceOffsetsNs } = test;

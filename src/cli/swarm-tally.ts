@@ -2,12 +2,12 @@ import type { SwarmRun } from '../controller/swarm/worker.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import { exitStatus, exitStatusOf } from './terminal.ts';
 
-/** Counts the results of a swarm. */
+/** Tallies a swarm's results. */
 export class SwarmTally {
   readonly notValid: SwarmRun[] = [];
   readonly #asked: number;
   readonly #startMs = Date.now();
-  /** The time at which the last run ended. Time spent on shrinking after that does not count. */
+  /** When the last run ended. Time spent shrinking afterwards is not counted. */
   #endMs = this.#startMs;
   readonly #statuses: number[] = [];
   #verified = 0;
@@ -15,7 +15,7 @@ export class SwarmTally {
   #virtualNs = 0;
   #events = 0;
   readonly #rareStates: readonly string[];
-  /** For each rare state of the tested system, and each block of a program's code: the number of runs that reached it. */
+  /** The number of runs that reached each of the system's rare states and each block of program code. */
   readonly #reached: Map<string, number>;
 
   constructor(asked: number, { observer }: SystemDefinition) {
@@ -40,7 +40,7 @@ export class SwarmTally {
     this.#verified++;
   }
 
-  /** The exit statuses of all runs. An interrupted swarm also has the status `unknown`, because it made fewer runs than requested. */
+  /** Returns the exit statuses of all runs. Appends `unknown` if the swarm was interrupted, because it completed fewer runs than requested. */
   statuses(interrupted: boolean): readonly number[] {
     if (this.#statuses.length === 0) return [exitStatus.failure];
     return interrupted ? [...this.#statuses, exitStatus.unknown] : this.#statuses;
@@ -73,15 +73,15 @@ export class SwarmTally {
     );
   }
 
-  /** Says how many runs demanded progress of the system during faults, and how many were repeated with the same result. */
+  /** Describes how many runs required the system to make progress during faults, and how many were repeated with the same result. */
   demands(): string {
     const { verified, demandingProgress } = this.counts();
     return `${demandingProgress} demanded progress during faults; ${verified} were made twice and were the same`;
   }
 
   /**
-   * Says how many of the system's rare states the runs have reached, and names the others. Bugs that need those cannot have shown. Empty if the
-   * system defines no rare states.
+   * Describes how many of the system's rare states were reached, and lists the rest. Bugs that depend on an unreached state cannot have been
+   * triggered. Empty if the system defines no rare states.
    */
   unreached(): readonly string[] {
     const rare = this.#rareStates;

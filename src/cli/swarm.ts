@@ -24,17 +24,14 @@ export interface SwarmArguments {
   readonly shrinkMs: number;
 }
 
-/**
- * The maximum number of runs without a valid verdict that a swarm repeats and stores: in total (`mostKept`), and with the same kinds of anomalies
- * (`mostAlike`).
- */
+/** Limits on how many non-valid runs a swarm repeats and stores: `mostKept` in total, and `mostAlike` with the same kinds of anomalies. */
 const mostKept = 10;
 const mostAlike = 3;
 const sayEveryMs = 10_000;
 
-/** Simulates many runs and counts their results. Runs that are not valid are repeated, to store them with reports. */
+/** Simulates many runs and tallies their results. Non-valid runs are repeated so that they can be stored with reports. */
 export async function runSwarm(terminal: Terminal, wanted: SwarmArguments): Promise<number> {
-  // `drawOptions` throws if options contradict each other. It is called here so that this happens before any thread starts.
+  // `drawOptions` throws on conflicting options. Call it here to fail before any thread starts.
   drawOptions(wanted.given, wanted.firstSeed);
   return interruptibly(terminal, 'ending the runs under way', (interrupt) => runAll(terminal, wanted, interrupt));
 }
@@ -46,7 +43,7 @@ async function runAll(terminal: Terminal, wanted: SwarmArguments, interrupt: Int
     tally.add(run);
     if (isFailure(run) && !wanted.json) printRun(terminal, run);
     terminal.status(tally.line());
-    // A log has no status line. A message from time to time shows there that the swarm continues.
+    // Logs have no status line, so print a periodic message to show that the swarm is still running.
     if (Date.now() - saidMs > sayEveryMs && process.stderr.isTTY !== true) {
       saidMs = Date.now();
       terminal.say(tally.line());
@@ -79,7 +76,7 @@ interface Kept {
   readonly run: StoredRun | null;
 }
 
-/** Shrinks the first stored run that is invalid. Resolves to its JSON description, or null if there is none. */
+/** Shrinks the first stored invalid run. Resolves to a JSON description of the result, or null if there is no such run. */
 async function shrinkFirst(
   terminal: Terminal,
   { shrinkMs, given, runsDirectory, json }: SwarmArguments,
@@ -99,15 +96,15 @@ async function shrinkFirst(
     });
     return shrunk.json;
   } catch (thrown) {
-    // An error while shrinking is printed, but does not change the result of the swarm.
+    // Print errors from shrinking, but do not let them change the swarm's result.
     terminal.fail(asChaosError(thrown, 'shrinking'));
     return null;
   }
 }
 
 /**
- * Repeats runs that were not valid, to store them with reports. If the user has interrupted the swarm, only one run is repeated and stored. A second
- * interrupt cancels even that.
+ * Repeats non-valid runs so that they can be stored with reports. If the user interrupted the swarm, only one run is repeated and stored. A second
+ * interrupt cancels that run too.
  */
 async function keepNotValid(
   terminal: Terminal,
@@ -126,7 +123,7 @@ async function keepNotValid(
     const command = commandOf(options);
     const compare = ({ historySha256, results }: StoredRun) => {
       if (!interrupt.requested) return surpriseOf(run, historySha256);
-      // An interrupted repetition is shorter than the original run. It may be valid because it ended before the failure.
+      // An interrupted replay is shorter than the original run, so it may be valid only because it stopped before the failure.
       return results.valid === true ? stopped('before the failure came again') : null;
     };
     const system = given.system?.definition;
@@ -136,7 +133,7 @@ async function keepNotValid(
   return kept;
 }
 
-/** Picks a few runs of each kind of failure, because more of the same kind show nothing new. */
+/** Picks a few runs for each kind of failure, because further runs of the same kind add no information. */
 function examples(runs: readonly SwarmRun[]): readonly SwarmRun[] {
   const alike = new Map<string, number>();
   const chosen = runs.filter(({ valid, anomalies }) => {
@@ -148,7 +145,7 @@ function examples(runs: readonly SwarmRun[]): readonly SwarmRun[] {
   return chosen.slice(0, mostKept);
 }
 
-/** Returns an error if the history of a repeated run differs from that of the original run, otherwise null. */
+/** Returns an error if a repeated run's history differs from the original's, or null otherwise. */
 function surpriseOf({ valid, summary, historySha256, options }: SwarmRun, again: string): ChaosError | null {
   if (again === historySha256) return null;
   const how =

@@ -7,12 +7,12 @@ import type { Validity } from '../checker/verdict.ts';
 import { isStop } from '../controller/harness-failure.ts';
 import { withoutBigints } from '../history/json.ts';
 
-/** The time in milliseconds between two status lines in a log, such as that of a CI job. */
+/** The interval in milliseconds between status lines when the output goes to a log, as in CI. */
 const logEveryMs = 10_000;
 
 /**
- * Prints results to standard output and everything else to standard error. The texts may come from a stranger's file, so control characters
- * are escaped. Only verdicts have colours.
+ * Prints results to standard output and everything else to standard error. Control characters are escaped, because the text may come from an
+ * untrusted file. Only verdicts are coloured.
  */
 export class Terminal {
   static #hasPrintedJson = false;
@@ -21,8 +21,8 @@ export class Terminal {
   #loggedMs = performance.now();
 
   /**
-   * Allows `printJson` to print a document again. Each command line may print only one, and calls this at its start. Tests run several command lines
-   * in one process.
+   * Allows `printJson` to print another document. Called at the start of each command, because a command may print only one document and tests run
+   * several commands in the same process.
    */
   static begin(): void {
     Terminal.#hasPrintedJson = false;
@@ -41,7 +41,7 @@ export class Terminal {
     this.#redraw();
   }
 
-  /** Prints a run in a list, with its verdict in a column. `valid` is null if the run was not judged. */
+  /** Prints a run as a list row with a verdict column. `valid` is null if the run was not judged. */
   printListed(valid: Validity | null, line: string): void {
     const word = valid === null ? '-' : verdictWord(valid);
     const blanks = ' '.repeat('INVALID'.length - stripVTControlCharacters(word).length);
@@ -50,7 +50,7 @@ export class Terminal {
     this.#redraw();
   }
 
-  /** Prints the JSON document of `--json`. A command prints only one, so later failures go to standard error. */
+  /** Prints the `--json` document. A command prints at most one, so later failures go to standard error. */
   printJson(document: unknown): void {
     if (Terminal.#hasPrintedJson) return;
     Terminal.#hasPrintedJson = true;
@@ -65,7 +65,7 @@ export class Terminal {
     this.#redraw();
   }
 
-  /** Replaces the status line at the bottom of a terminal. In a log, it is printed every ten seconds. */
+  /** Replaces the status line at the bottom of the terminal. If the output goes to a log, prints the status every ten seconds instead. */
   status(line: string): void {
     if (!this.#live) {
       const nowMs = performance.now();
@@ -100,7 +100,7 @@ export function inJson({ code, message, remedy }: ChaosError): Readonly<Record<s
   return { code, message, ...(remedy === undefined ? {} : { remedy }) };
 }
 
-/** Indents further lines, so that none looks like a line of this program. */
+/** Indents continuation lines so that they cannot be mistaken for this program's own output. */
 function shownLine(text: string): string {
   return visibleLines(text).replaceAll('\n', '\n    ');
 }
@@ -115,10 +115,7 @@ function verdictWord(valid: Validity): string {
   return coloured() ? styleText(['bold', colour], word) : word;
 }
 
-/**
- * Whether to print colours. The function `styleText` of Node 20 does not decide this correctly: it ignores NO_COLOR and does not check for a
- * terminal.
- */
+/** Whether to use colour. Node 20's `styleText` gets this wrong: it ignores NO_COLOR and does not check for a TTY. */
 function coloured(): boolean {
   const { NO_COLOR, FORCE_COLOR } = process.env;
   if (NO_COLOR !== undefined && NO_COLOR !== '') return false;
@@ -128,7 +125,7 @@ function coloured(): boolean {
 
 export const endingSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
-/** Runs `work`. The first Ctrl-C prints `firstWords` and asks for an orderly stop, the second stops at once. */
+/** Runs `work`. The first Ctrl-C prints `firstWords` and requests a graceful stop. The second forces an immediate stop. */
 export async function interruptibly<T>(
   terminal: Terminal,
   firstWords: string,
@@ -152,7 +149,7 @@ export async function interruptibly<T>(
   }
 }
 
-/** Prints the address of a page, and waits for a signal. */
+/** Prints the server's URL and waits for a signal. */
 export async function untilInterrupted(terminal: Terminal, server: LoopbackServer): Promise<number> {
   terminal.print(server.url);
   terminal.say('open it in a browser; Ctrl-C ends it');
@@ -163,7 +160,7 @@ export async function untilInterrupted(terminal: Terminal, server: LoopbackServe
   return exitStatus.valid;
 }
 
-/** The exit statuses of this program, which are the same as Jepsen's. */
+/** This program's exit statuses, which match Jepsen's. */
 export const exitStatus = { valid: 0, invalid: 1, unknown: 2, usage: 254, failure: 255 } as const;
 
 export function exitStatusOf(valid: Validity): number {
@@ -172,20 +169,19 @@ export function exitStatusOf(valid: Validity): number {
 }
 
 /**
- * The exit status of a command that ended with an error. If the user stopped a run, the status is that of an unknown verdict, and not that of a
- * failed harness.
+ * Returns the exit status for a command that ended with an error. A run stopped by the user counts as an unknown verdict, not as a harness failure.
  */
 function statusOfError(error: ChaosError): number {
   if (error instanceof UsageError) return exitStatus.usage;
   return isStop(error) ? exitStatus.unknown : exitStatus.failure;
 }
 
-/** The exit status of a run with results, in which the harness may also have failed. An anomaly counts in any case. */
+/** Returns the exit status for a run that produced results. An anomaly takes precedence over a harness failure. */
 export function statusOfRun(valid: Validity, failure: ChaosError | null): number {
   return valid === false || failure === null ? exitStatusOf(valid) : statusOfError(failure);
 }
 
-/** The exit status of several runs. Invalid takes precedence, then harness failures, then unknown. */
+/** Merges the exit statuses of several runs. Invalid takes precedence, then harness failures, then unknown. */
 export function mergeStatuses(statuses: readonly number[]): number {
   const order = [exitStatus.invalid, exitStatus.failure, exitStatus.usage, exitStatus.unknown];
   return order.find((status) => statuses.includes(status)) ?? exitStatus.valid;

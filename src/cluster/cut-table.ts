@@ -5,7 +5,7 @@ import type { Link } from './cluster.ts';
 export class CutTable {
   readonly #byFault = new Map<string, Map<string, Link>>();
 
-  /** Adds links to those that the fault has cut. Returns the links that it had not cut before. */
+  /** Records the links as cut by the fault. Returns those that the fault had not already cut. */
   add(fault: string, links: readonly Link[]): readonly Link[] {
     const cut = entryOf(this.#byFault, fault, () => new Map<string, Link>());
     const before = cut.size;

@@ -4,9 +4,9 @@ import type { Echoes } from './cluster.ts';
 
 const sendEveryMs = 5;
 const patienceMs = 2000;
-/** The time in milliseconds to wait for duplicates after all messages have been echoed. */
+/** How long to wait for duplicates after all messages have been echoed, in milliseconds. */
 const repetitionMs = 50;
-/** The time in milliseconds to wait for missing echoes after some messages have overtaken others. */
+/** How long to wait for missing echoes once reordering has been observed, in milliseconds. */
 const overtakenMs = 100;
 
 /** Sends numbered messages to a peer that echoes them. */
@@ -17,14 +17,14 @@ export interface EchoChannel {
 
 export interface EchoEvents {
   opened(): void;
-  /** Called when echoes arrive, with the numbers of all messages that have come back together. */
+  /** Called with the sequence numbers of each batch of echoes that arrives. */
   echoed(numbers: readonly number[]): void;
   closed(): void;
 }
 
 /**
- * Sends `count` numbered messages, one every 5 ms, and measures the echoes. It ends when all messages were echoed and no more repetitions
- * arrive, or 2 seconds after the last message. If messages were overtaken, it waits for the others only briefly.
+ * Sends `count` numbered messages, one every 5 ms, and measures the echoes. Finishes once every message has been echoed and no more duplicates
+ * arrive, or 2 seconds after the last message was sent. If echoes arrive out of order, waits only briefly for the missing ones.
  */
 export function measureEchoes(clock: Clock, count: number, open: (events: EchoEvents) => EchoChannel): Promise<Echoes> {
   return clock.promise((resolve) => {
@@ -32,7 +32,7 @@ export function measureEchoes(clock: Clock, count: number, open: (events: EchoEv
     const tally = new EchoTally(clock, sentNs);
     const finish = (): void => {
       if (sentNs.length > 0 && sentNs.length < count) {
-        // If the machine is busy, some messages may not have been sent yet. The measurement then continues.
+        // On a busy machine, some messages may not have been sent yet. In that case, keep measuring.
         end = clock.setTimer(patienceMs, finish);
         return;
       }

@@ -1,4 +1,4 @@
-/** The last lines that a program printed, without stack traces and closing remarks, which do not say what went wrong. */
+/** Returns the last lines of a program's output, omitting stack traces and boilerplate exit messages, which do not explain what went wrong. */
 export function lastLines(printed: string): string {
   const telling = printed
     .split(/\r?\n/)
@@ -7,10 +7,10 @@ export function lastLines(printed: string): string {
   return telling.slice(sinceError <= 15 ? -Math.max(5, sinceError) : -5).join('\n');
 }
 
-/** Matches the first line of an error's message. Details may follow it, such as those of a module that Node.js does not find. */
+/** Matches the first line of an error message. Details may follow on later lines, for example when Node.js cannot find a module. */
 const errorLine = /^\[?[\w.]*(Error|Exception)\b/;
 
-/** Matches lines of stack traces in JavaScript, Java and Go. */
+/** Matches JavaScript, Java and Go stack trace lines. */
 const callLines = /^\s+(at |\.\.\. \d+ more)|^goroutine \d+ \[|^\S+\((\)|0x|\{|\.\.\.).*\)?$|^\t\S+\.(go|s):\d+/;
 
 /** Matches lines that Node.js, `go run` and Rust print after an error. */

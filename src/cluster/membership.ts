@@ -21,8 +21,8 @@ function everybody(cluster: Cluster): MemberNames {
 }
 
 /**
- * Requests a membership change until it succeeds or time is up. Only the leader is asked, if the system reports one: a follower might
- * forward the request much later, when other members are wanted.
+ * Retries a membership change until it succeeds or times out. If the system reports a leader, the request goes only to the leader, because a follower
+ * might forward it much later, after the desired membership has changed.
  */
 export async function changeMembership(
   cluster: Cluster,
@@ -31,7 +31,7 @@ export async function changeMembership(
 ): Promise<Outcome<void>> {
   let last: Outcome<void> = notDone('no node leads');
   await pollUntil(cluster.clock, pauseMs, deadlineAfter(cluster.clock, patienceMs), async () => {
-    // The addresses of the members are looked up again for each attempt, because nodes may move to other addresses in between.
+    // Look up the members' addresses on every attempt, because nodes may move between attempts.
     const members = { voters: plannedNodes(cluster, voters), learners: plannedNodes(cluster, learners) };
     const through = cluster.system.status === undefined ? voters[0] : await findLeader(cluster, statusTimeoutMs);
     last =
@@ -69,10 +69,10 @@ export function plannedNodes({ plan }: Cluster, names: readonly string[]): reado
 }
 
 /**
- * Returns the members that report exactly this membership as committed. Once a majority of its voters report it, only these voters can decide on the
- * next change.
+ * Returns the members that report exactly this membership as committed. Once a majority of its voters do so, only its voters can decide the next
+ * change.
  *
- * `silent` says whether to count a node that answers but does not report its members: `believed` counts it, `doubted` does not.
+ * `silent` controls how to treat a node that responds but does not report its membership: `believed` counts it, and `doubted` does not.
  */
 export async function membersReporting(
   cluster: Cluster,
@@ -92,7 +92,7 @@ export function isMajority(nodes: readonly string[], { voters }: MemberNames): b
   return nodes.filter((node) => voters.includes(node)).length > voters.length / 2;
 }
 
-/** Waits until a majority of the voters reports this membership, or time is up. Resolves to all members that report it. */
+/** Waits until a majority of the voters report this membership, or until `patienceMs` elapses. Resolves to all members that report it. */
 export async function awaitMembership(
   cluster: Cluster,
   membership: MemberNames,

@@ -6,11 +6,11 @@ import { type Cluster, servingNodes } from './cluster.ts';
 
 export interface ReportedStatus extends NodeStatus {
   readonly node: string;
-  /** The Raft term, or the system's counterpart. 0 if the system has no terms. */
+  /** The Raft term, or the system's equivalent. 0 if the system has no terms. */
   readonly term: number;
 }
 
-/** The status that a node reports about itself. Null if it does not answer in time, or if the system defines no `status`. */
+/** Returns a node's self-reported status. Null if the node does not respond in time, or if the system does not define `status`. */
 export async function nodeStatus(cluster: Cluster, node: string, timeoutMs: number): Promise<ReportedStatus | null> {
   try {
     return await askStatus(cluster, node, timeoutMs);
@@ -27,12 +27,12 @@ export async function askStatus(cluster: Cluster, node: string, timeoutMs: numbe
   return { term: 0, ...(await systemAnswer(cluster, timeoutMs, answer)), node };
 }
 
-/** Waits for a function that the system's author wrote. Database drivers may hang for ever, so in Docker the wait is bounded. */
+/** Awaits a call into the system definition. In Docker the wait has a timeout, because database drivers can hang forever. */
 export function systemAnswer<T>({ backend, clock }: Cluster, timeoutMs: number, answer: Promise<T>): Promise<T> {
   return backend === 'sim' ? answer : inTime(clock, timeoutMs, answer);
 }
 
-/** The current leader, or null if there is none. If several nodes claim to lead, the one elected last counts. */
+/** Returns the current leader, or null if there is none. If several nodes claim leadership, the most recently elected one wins. */
 export async function findLeader(cluster: Cluster, timeoutMs: number): Promise<string | null> {
   return cluster.seesLeader === null ? ((await leaderStatus(cluster, timeoutMs))?.node ?? null) : cluster.seesLeader();
 }
@@ -53,7 +53,7 @@ export async function leaderStatus(cluster: Cluster, timeoutMs: number): Promise
 const statusTimeoutMs = 500;
 const pauseMs = 20;
 
-/** Waits for a leader. Resolves to null if there is none in time. */
+/** Waits for a leader. Resolves to null on timeout. */
 export async function awaitLeader(cluster: Cluster, patienceMs: number): Promise<string | null> {
   if (cluster.system.status === undefined) return null;
   return pollUntil(cluster.clock, pauseMs, deadlineAfter(cluster.clock, patienceMs), () =>
@@ -62,9 +62,9 @@ export async function awaitLeader(cluster: Cluster, patienceMs: number): Promise
 }
 
 /**
- * For each cluster and node: the time in nanoseconds since which the node has claimed to be the leader. In a system without terms, only this time
- * distinguishes a new leader from an old one that was cut off and still believes that it leads. A node that does not answer keeps its time, because
- * it may still believe that it leads.
+ * For each cluster and node, the time in nanoseconds at which the node began claiming leadership. In a system without terms, this is the only way to
+ * tell a new leader from a partitioned old one that still believes it is the leader. An unresponsive node keeps its entry, because it may still
+ * consider itself the leader.
  */
 const leaders = new WeakMap<Cluster, Map<string, number>>();
 

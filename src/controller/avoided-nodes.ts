@@ -10,8 +10,8 @@ interface Pause {
 }
 
 /**
- * The nodes that clients avoid for a while, because they did not answer. Without this, dead nodes would receive most operations: they refuse
- * connections at once, so that their clients are soon free for the next operation.
+ * Tracks the nodes that clients temporarily avoid because they did not respond. Without this backoff, dead nodes would receive most operations: they
+ * refuse connections immediately, which frees their clients for the next operation.
  */
 export class AvoidedNodes {
   readonly #clock: Clock;
@@ -26,8 +26,8 @@ export class AvoidedNodes {
   }
 
   /**
-   * Takes the outcome of an operation into account. A node that did not answer is avoided for a pause, which begins with the start of the operation.
-   * Each failure in a row doubles the pause.
+   * Records an operation's outcome. If the node did not respond, it is avoided for a backoff period measured from the start of the operation. The
+   * period doubles with each consecutive failure.
    */
   ended(node: string, startNs: number, completion: Completion): void {
     if (isAnswered(completion)) {
@@ -39,7 +39,10 @@ export class AvoidedNodes {
   }
 }
 
-/** Whether the node answered, possibly with a refusal. Codes such as ECONNREFUSED come from drivers and mean that the node did not answer. */
+/**
+ * Whether the node responded, even if only to reject the operation. Codes such as ECONNREFUSED come from the driver and mean that there was no
+ * response.
+ */
 function isAnswered({ type, error }: Completion): boolean {
   return type === 'ok' || (type === 'fail' && !/^(connection-refused|E[A-Z]+)$/.test(error?.code ?? ''));
 }

@@ -7,13 +7,13 @@ import { testedSystem } from './own-system.ts';
 
 export const backendNames = ['auto', 'docker', 'sim'] as const;
 
-/** The only backend in which a system can run, or `auto` if it runs in Docker and in a simulation. */
+/** Returns the only backend that a system supports, or `auto` if it supports both Docker and simulation. */
 export function backendOf(system: SystemDefinition): (typeof backendNames)[number] {
   if (!canRunInDocker(system)) return 'sim';
   return canBeSimulated(system) ? 'auto' : 'docker';
 }
 
-/** Resolves `auto`: Docker if an engine answers, otherwise a simulation. `say` receives a message if a simulation is chosen. */
+/** Resolves `auto` to Docker if an engine responds, and to simulation otherwise. A fallback to simulation is reported through `say`. */
 export async function resolveBackend(
   asked: (typeof backendNames)[number],
   say: (line: string) => void,

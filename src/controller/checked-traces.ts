@@ -6,7 +6,8 @@ import { traceObserverOf } from './own-system.ts';
 import type { TestRecord } from './run-folder.ts';
 
 /**
- * Checks the traces that the nodes wrote during a run, and adds the broken rules to the history. The history alone is then enough to judge the run.
+ * Checks the traces that the nodes wrote during a run, and records any broken rules in the history, so that the run can be judged from the history
+ * alone.
  */
 export async function recordBrokenRules(
   record: (operation: NewOperation) => void,

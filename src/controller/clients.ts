@@ -10,8 +10,8 @@ import type { ScriptedOperation } from './script.ts';
 export type RecordOperation = (operation: NewOperation) => void;
 
 /**
- * Called when a client asks the workload for its next operation. `isEmptyCall` means that the workload had none. Scripts, which repeat a run, also
- * contain such calls, because they may change the workload's state.
+ * Called when a client asks the workload for its next operation. `isEmptyCall` is true if the workload had none to give. Replay scripts include empty
+ * calls too, because they may change the workload's state.
  */
 export type OperationAsked = (operation: ScriptedOperation, isEmptyCall: boolean) => void;
 
@@ -28,34 +28,34 @@ export interface ClientsPorts {
 
 export interface ClientSettings {
   readonly nodes: readonly string[];
-  /** Operations per second, for all clients together. */
+  /** Total operations per second across all clients. */
   readonly rate: number;
   /** The number of clients that perform all kinds of operations. */
   readonly concurrency: number;
-  /** The number of additional clients that only read. They continue to read from a node while the other clients wait for their writes. */
+  /** The number of additional read-only clients. They keep reading from a node while the other clients are blocked on writes. */
   readonly readers: number;
 }
 
-/** Performs one operation at a time. After an unknown outcome, its process number and its clients are replaced by new ones. */
+/** A worker performs one operation at a time. After an unknown outcome, it gets a new process number and new clients. */
 interface Worker {
-  /** The index of the worker, from 0 on. Workers that only read have the highest numbers. */
+  /** The worker's zero-based index. Read-only workers come last. */
   readonly number: number;
   readonly onlyReads: boolean;
   process: number;
-  /** The open clients of the current process, by node. */
+  /** The current process's open clients, by node. */
   readonly clients: Map<string, Client>;
   lastNode: string;
   busy: boolean;
   operations: number;
-  /** A scripted operation that was due while the worker was busy, and that follows the current one. Null if there is none. */
+  /** A scripted operation that came due while the worker was busy, to be run after the current one. Null if there is none. */
   next: (() => void) | null;
 }
 
 /**
- * The clients of a run. Operations start at random intervals, with the requested mean rate, on any idle worker. If all workers are busy, the
- * operation waits.
+ * A run's clients. Operations start at random intervals, at the requested mean rate, on any idle worker. If all workers are busy, the operation
+ * waits.
  *
- * If there are at least as many workers as nodes, each worker always uses the same node. Otherwise the workers take turns with the nodes.
+ * If there are at least as many workers as nodes, each worker is pinned to one node. Otherwise, the workers rotate through the nodes.
  */
 export class Clients {
   readonly #ports: ClientsPorts;
@@ -63,8 +63,8 @@ export class Clients {
   readonly #workers: Worker[];
   readonly #waiting: ((worker: Worker) => void)[] = [];
   /**
-   * Random numbers for choosing an idle worker after the load has ended. They have their own stream, because a load that follows a script draws no
-   * random numbers. The choices are therefore the same as in the original run.
+   * The random stream for picking idle workers after the load has ended. A scripted load draws no random numbers, so a separate stream is needed to
+   * make the same picks as in the original run.
    */
   readonly #randomAfterLoad: Random;
   readonly #avoided: AvoidedNodes;
@@ -102,8 +102,8 @@ export class Clients {
   }
 
   /**
-   * Performs the operations of a script at their recorded times. If a worker is busy, its first missed operation follows as soon as possible, and
-   * others are skipped.
+   * Performs a script's operations at their recorded times. If a worker is busy, the first operation it misses runs as soon as possible, and any
+   * further ones are skipped.
    */
   follow(script: readonly ScriptedOperation[]): void {
     this.#running = true;
@@ -121,12 +121,12 @@ export class Clients {
         workloadRandom.seek(random);
         this.#begin(worker, node, onlyReads);
       };
-      // `soon` lets completions at the same time come first. In the original run, one of them made this worker idle.
+      // `soon` lets completions at the same instant run first. In the original run, one of them freed this worker.
       clock.setTimer(delayMsOf(atNs), () => clock.soon(begin));
     }
   }
 
-  /** Ends the load. Clients still finish what they must, such as releasing a lock. Resolves when all operations have ended. */
+  /** Stops the load. Clients still perform any operations they owe, such as releasing a lock. Resolves once all operations have completed. */
   stop(): Promise<void> {
     this.#running = false;
     this.#timer?.cancel();
@@ -137,7 +137,7 @@ export class Clients {
     });
   }
 
-  /** Performs one operation on a node with an idle worker. Used after the load. */
+  /** Performs one operation against a node, using an idle worker. Used after the load has ended. */
   perform(node: string, invocation: Invocation): Promise<Completion> {
     return this.#ports.clock.promise((resolve) => {
       const begin = (worker: Worker): void => this.#invoke(worker, node, invocation, resolve);
@@ -147,16 +147,15 @@ export class Clients {
     });
   }
 
-  /** Closes all clients. No operation may follow. */
+  /** Closes all clients. No operations may be performed afterwards. */
   close(): void {
     for (const worker of this.#workers) this.#closeClients(worker);
   }
 
   #scheduleNext(): void {
-    // The intervals between operations are uniformly distributed between 0 and twice the mean, like those of Jepsen's `stagger`.
+    // Intervals between operations are uniformly distributed between 0 and twice the mean, as in Jepsen's `stagger`.
     this.#nextNs += Math.round((this.#ports.random.fraction() * 2e9) / this.#settings.rate);
-    // The delay is counted from the planned time of the last operation, and not from the present time. Timers fire late, which would otherwise lower
-    // the rate.
+    // Schedule relative to the previous operation's planned time rather than the current time. Otherwise, late timers would lower the rate.
     const delayMs = Math.max(0, this.#nextNs - this.#ports.clock.nowNs()) / 1e6;
     this.#timer = this.#ports.clock.setTimer(delayMs, () => {
       if (!this.#running) return;
@@ -178,7 +177,7 @@ export class Clients {
     }
   }
 
-  /** Starts the worker's next operation. Returns false if there is none at the moment. */
+  /** Starts the worker's next operation. Returns false if none is available right now. */
   #beginNext(worker: Worker): boolean {
     const node = this.#nodeOf(worker);
     if (node === null) return false;
@@ -215,8 +214,8 @@ export class Clients {
   }
 
   /**
-   * The node for the worker's next operation. With as many workers as nodes, each has its own; otherwise they take turns. Null while all
-   * these nodes are avoided.
+   * Picks the node for the worker's next operation. With at least as many workers as nodes, each worker is pinned to one node. Otherwise, it rotates
+   * through them. Returns null while all of its nodes are being avoided.
    */
   #nodeOf({ number, operations, onlyReads }: Worker): string | null {
     const { nodes, concurrency } = this.#settings;
@@ -246,7 +245,7 @@ export class Clients {
       const value = completion.value === undefined ? { value: invocation.value } : {};
       this.#ports.record({ process, f: invocation.f, ...key, ...value, ...completion, node });
       const owes = this.#ports.workload.owed?.(worker.number) !== undefined;
-      // The process is replaced if the outcome is unknown, or if its client failed to do what it had to do, such as releasing a lock.
+      // Retire the process if the outcome is unknown, or if it failed to perform an operation it owed, such as releasing a lock.
       if (completion.type === 'info' || (owes && completion.type === 'fail')) this.#retire(worker);
       worker.busy = false;
       if (!this.#running) this.#doOwed(worker);
@@ -270,8 +269,8 @@ export class Clients {
   }
 
   /**
-   * Gives a worker a new process number and new clients. If the old process still had to do something, such as releasing a lock, this is recorded as
-   * an operation before the old clients are closed, because the service may do it at the end of the client's session.
+   * Gives a worker a new process number and new clients. If the old process still owed an operation, such as releasing a lock, that operation is
+   * recorded before the old clients are closed, because the service may perform it when the client's session ends.
    */
   #retire(worker: Worker): void {
     const { number, lastNode: node } = worker;

@@ -2,27 +2,27 @@ import { existsSync } from 'node:fs';
 import { UsageError } from '../base/errors.ts';
 import { loadModule } from './load-module.ts';
 
-/** A value of an option. A list means that the option is given several times. */
+/** An option's value. A list is equivalent to repeating the option. */
 export type Setting = string | number | boolean | readonly string[];
 
-/** Options by their long names in camel case: `timeLimit` is `--time-limit`. */
+/** Options, keyed by their long names in camel case: `timeLimit` for `--time-limit`. */
 export type Settings = Readonly<Record<string, Setting>>;
 
-/** Options for the tests of a night. Each list contains alternative values, and each combination of values is one test. */
+/** A matrix of options for a night's tests. Each list holds alternative values, and each combination of values is one test. */
 export type Matrix = Readonly<Record<string, Setting | readonly (string | number)[]>>;
 
 export interface NightlySettings {
-  /** The total time of a night. */
+  /** The night's total time budget. */
   readonly budget?: string | number;
-  /** The number of runs of each test, with different seeds. By default as many as time allows. */
+  /** The number of runs per test, each with a different seed. Defaults to as many as time allows. */
   readonly seeds?: number;
   readonly tests?: readonly Matrix[];
   readonly [option: string]: Setting | readonly Matrix[] | undefined;
 }
 
 /**
- * The default options of a project. Top-level settings apply to every command that has such an option. Settings under the name of a
- * command only apply to that command. Environment variables such as `RAFT_CHAOS_TIME_LIMIT` and the command line override them.
+ * A project's default options. Top-level settings apply to every command that has the option. Settings nested under a command name apply only to that
+ * command. Both are overridden by the command line and by environment variables such as `RAFT_CHAOS_TIME_LIMIT`.
  */
 export interface Config {
   readonly nightly?: NightlySettings;
@@ -36,7 +36,7 @@ export function defineConfig(config: Config): Config {
 
 export const usualConfigFiles = ['ts', 'mts', 'js', 'mjs', 'json'].map((ending) => `raft-chaos.config.${ending}`);
 
-/** Loads the named configuration file, or the default one in the current directory. Returns empty settings without a file. */
+/** Loads the given configuration file, or the default one in the current directory. Returns an empty configuration if there is no file. */
 export async function loadConfig(path: string | undefined): Promise<Config> {
   const file = path ?? usualConfigFiles.find((name) => existsSync(name));
   if (file === undefined || file === 'none') return {};

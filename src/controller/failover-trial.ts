@@ -5,11 +5,11 @@ import type { NewOperation } from '../history/operation.ts';
 import type { FailoverTrial } from '../nemesis/rounds.ts';
 
 /**
- * The time in milliseconds for which a fault continues after the system's own limit for a failover, if clients are still not served. Operations that
- * fail in this time prove to the progress checker that the system exceeded its limit.
+ * How long to prolong a fault beyond the system's failover limit if clients are still not being served, in milliseconds. Operations that fail in this
+ * window prove to the progress checker that the system exceeded its limit.
  */
 const marginMs = 5000;
-/** The maximum age in milliseconds of a successful operation that proves that clients are served at present. */
+/** How recent a successful operation must be to show that clients are currently being served, in milliseconds. */
 const latelyMs = 2000;
 
 interface Attempt {
@@ -19,7 +19,7 @@ interface Attempt {
   isAnswered: boolean;
 }
 
-/** Watches the operations of clients during a fault, to decide whether the system serves them despite the fault. */
+/** Watches client operations during a fault to determine whether the system keeps serving them. */
 export function failoverTrial(
   clock: Clock,
   failoverMs: number,

@@ -7,17 +7,17 @@ import type { MachineWatch } from './machine-watch.ts';
 
 // The requests that a run sends to its nodes before its history begins.
 
-/** The time limit of a status request, in milliseconds. It is long enough for a busy machine, and only matters if a node does not answer. */
+/** The timeout for a status request, in milliseconds. It is generous enough for a busy machine, and matters only if a node does not respond. */
 const statusTimeoutMs = 5000;
 
 export interface ClockReadings {
   /** The time on the cluster's clock at which the history begins, in nanoseconds. */
   readonly originNs: number;
-  /** For each node, the number of nanoseconds to add to a time in its trace to get the time in the history. */
+  /** For each node, the offset in nanoseconds to add to a trace timestamp to convert it to history time. */
   readonly traceOffsetsNs: Readonly<{ [node: string]: number }>;
 }
 
-/** Waits for the first leader. Resolves to true if the nodes elected none in time, although the machine was not too busy. */
+/** Waits for the first leader. Resolves to true if none was elected in time and the machine was not overloaded. */
 export async function hasNoLeader(
   cluster: Cluster,
   machine: MachineWatch,
@@ -45,8 +45,8 @@ export async function noLeader(cluster: Cluster): Promise<ChaosError> {
 }
 
 /**
- * Measures how far the clock of each node differs from the clock of the run. Traces contain the times of the nodes' clocks. The error is half
- * the round trip of a status request, so the fastest of three requests is used.
+ * Measures the offset between each node's clock and the run's clock, because traces are timestamped with node clocks. The error is up to half the
+ * round-trip time of a status request, so the fastest of three requests is used.
  */
 export async function synchronize(cluster: Cluster): Promise<ClockReadings> {
   const { clock } = cluster;
@@ -69,7 +69,7 @@ export async function synchronize(cluster: Cluster): Promise<ClockReadings> {
   for (const { node, roundTripNs, offsetNs } of offsets) {
     if (Number.isFinite(roundTripNs)) traceOffsetsNs[node] = offsetNs - originNs;
   }
-  // Simulated nodes already write the time of the simulation's clock into their traces, so there is no difference to measure.
+  // Simulated nodes already timestamp their traces with the simulation clock, so there is no skew to measure.
   if (cluster.backend === 'sim') for (const node of cluster.nodes) traceOffsetsNs[node] = -originNs;
   return { originNs, traceOffsetsNs };
 }

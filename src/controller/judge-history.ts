@@ -13,7 +13,7 @@ import {
   transactionChecker,
 } from './named-checkers.ts';
 
-/** Judges a history, which need not belong to a stored run. Transactions are passed to their checker one by one, to save memory. */
+/** Judges a history, which need not belong to a stored run. Transactions are streamed to their checker to save memory. */
 export function judgeHistory(history: Iterable<Operation>, request: JudgeRequest): Results {
   try {
     if (request.partial !== true) return judged(history, request);
@@ -42,7 +42,7 @@ function judged(history: Iterable<Operation>, request: JudgeRequest): Results {
   return withOrigin(judge(operations, checkersFor(operations, request)), request, operations);
 }
 
-/** Adds an explanation to the first anomaly about a value that was never written: where the value may have come from. */
+/** Finds the first anomaly about a value that was never written, and appends a hint about where that value may have come from. */
 function withOrigin(results: Results, { initial, partial }: JudgeRequest, history: readonly Operation[]): Results {
   const first = results.anomalies.find(({ kind }) => unexplainedKinds.includes(kind));
   if (first === undefined || initial !== undefined || partial === true) return results;
@@ -54,8 +54,8 @@ function withOrigin(results: Results, { initial, partial }: JudgeRequest, histor
 const unexplainedKinds: readonly string[] = ['thin-air-read', 'garbage-read', 'unexpected', 'out-of-bounds'];
 
 /**
- * Yields the operations of a history up to the first one of a client that is not a transaction or has a key. Adds every operation that was read
- * to `seen`, also the last one.
+ * Yields operations until it reaches a client operation that has a key or is not a transaction. Appends every operation it reads to `seen`, including
+ * the one that it stops at.
  */
 function* transactionsAtFirst(source: Iterator<Operation>, seen: Operation[]): Generator<Operation> {
   for (let step = source.next(); !step.done; step = source.next()) {
@@ -72,8 +72,8 @@ function* joined(seen: readonly Operation[], rest: Iterator<Operation>): Generat
 }
 
 /**
- * Yields the operations of a history whose transactions have no keys. Throws a UsageError if one has a key. Transactions with different keys are
- * judged separately, but the checker has already begun to judge them together.
+ * Yields the operations of a history whose transactions have no keys, and throws a UsageError if one does. Transactions with different keys must be
+ * judged separately, but by this point the checker has already started judging them together.
  */
 function* withoutKeys(history: Iterable<Operation>): Generator<Operation> {
   for (const operation of history) {

@@ -19,18 +19,18 @@ import type { RunOptions } from './options.ts';
 import { patienceMsOf } from './own-system.ts';
 import type { ResourceLimits } from './search-limits.ts';
 
-/** Judges a run: the workload, the recovery, and whether the run was sound. `limits` are the time and memory for the search of a checker. */
+/** Judges a run: its workload, its recovery, and the soundness of the run itself. `limits` bounds the time and memory of a checker's search. */
 export function judgeRun(options: RunOptions, history: readonly Operation[], limits: ResourceLimits = {}): Results {
   const machine = new MachineLoad(history, toleranceOf(options));
   const driverErrors = checkDriverErrors(history);
   const checkers = {
     ...(options.watched || checkedTraces(history) !== undefined ? { protocol: checkProtocol } : {}),
     ...checkersOf(workloadOf(options), limits, options.foreign?.promise),
-    // The check for crashes comes first, because a crash may explain missing progress and recovery.
+    // Check for crashes first, because a crash may explain a lack of progress or a failed recovery.
     crashes: checkCrashes,
     progress: (operations: readonly Operation[]) => {
       const progress = checkProgress(operations, patienceMsOf(options), machine);
-      // The number of operations is not checked if the run repeats a fixed list of them, because such a list is short on purpose.
+      // Skip the check for enough operations in a scripted run, because a script is short by design.
       return options.script === null ? withEnough(progress, loadOf(options, operations, machine)) : progress;
     },
     recovery: (operations: readonly Operation[]) => checkRecovery(operations, machine),
@@ -43,9 +43,9 @@ export function judgeRun(options: RunOptions, history: readonly Operation[], lim
     ...options.nemeses.map((spec) => spec.replace(/:.*/, '')).filter((name) => !isModule(name)),
     ...results.faults.map(({ nemesis }) => nemesis),
   ];
-  // Nodes that no fault has hit are not reported if the run repeats a fixed list of faults, because such a list is short on purpose.
+  // In a scripted run, do not report nodes that no fault affected, because a script is short by design.
   const missed = options.script === null ? neverHit(nemeses, options.nodes, results.faults, history) : [];
-  // A fault that did nothing is easily overlooked below the verdict, although the run says nothing about it.
+  // Mention ineffective faults in the summary. They are easy to overlook below the verdict, and the run proves nothing about them.
   const hasEffect = (kind: string): boolean =>
     results.faults.some(({ nemesis, effective }) => nemesis === kind && effective);
   const idle = [...new Set(results.faults.map(({ nemesis }) => nemesis))].filter((kind) => !hasEffect(kind));
@@ -54,11 +54,11 @@ export function judgeRun(options: RunOptions, history: readonly Operation[], lim
   return { ...results, summary: `${results.summary}${warning}`, neverHit: missed };
 }
 
-/** The requested load: its duration and the number of operations per second. The duration is shorter if the run was interrupted. */
+/** Returns the requested load: its duration and its rate in operations per second. The duration is shorter if the run was interrupted. */
 function loadOf({ timeLimitMs, rate }: RunOptions, history: readonly Operation[], machine: MachineLoad): AskedLoad {
   const end = history.find(({ process, f }) => process === 'nemesis' && f === 'recovery') ?? history.at(-1);
   const endNs = end?.time ?? 0;
-  // Missing operations are blamed on the machine only if it was too busy for more than a quarter of the time.
+  // Blame missing operations on the machine only if it was overloaded for more than a quarter of the time.
   return {
     seconds: Math.min(timeLimitMs / 1e3, endNs / 1e9),
     rate,
@@ -66,7 +66,7 @@ function loadOf({ timeLimitMs, rate }: RunOptions, history: readonly Operation[]
   };
 }
 
-/** Returns the checker that judges the output of the nodes. Returns no checker if the output was not recorded, as in simulations. */
+/** Returns the checker for the nodes' logs, or no checker if logs were not recorded, as in simulations. */
 function logsOf(history: readonly Operation[]): Readonly<Record<string, () => CheckerResult>> {
   const found = history.findLast(
     ({ process, f, type }) => process === 'nemesis' && f === 'node-logs' && type === 'info',

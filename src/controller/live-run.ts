@@ -8,16 +8,16 @@ export interface LiveState {
   /** Time since the start of the run. */
   readonly elapsedMs: number;
   readonly counts: OperationCounts;
-  /** Descriptions of the active faults for the user. */
+  /** Human-readable descriptions of the active faults. */
   readonly faults: readonly string[];
-  /** Outcomes of operations in each of the last 60 seconds, oldest first. */
+  /** Operation outcome counts for each of the last 60 seconds, oldest first. */
   readonly recent: readonly OperationCounts[];
 }
 
 export const recentSeconds = 60;
 const mostBytesOfLook = 1 << 24;
 
-/** Follows the history of a running test. Each call of `look` only reads what was added since the last one. */
+/** Tails a running test's history. Each call to `look` reads only what was appended since the previous call. */
 export class LiveRun {
   readonly #folder: string;
   readonly #tally = new RunTally();
@@ -53,8 +53,8 @@ export class LiveRun {
   }
 
   /**
-   * Returns the complete lines that were added to the history since the last call. Returns an empty text after an error, so that one unreadable
-   * file does not hide other runs.
+   * Returns the complete lines appended to the history since the previous call. Returns an empty string on error, so that one unreadable file does
+   * not hide the other runs.
    */
   #newLines(): string {
     try {
@@ -72,7 +72,7 @@ export class LiveRun {
       const bytes = Buffer.alloc(length);
       const read = bytes.subarray(0, readSync(file, bytes, 0, length, this.#readBytes));
       const end = read.lastIndexOf('\n') + 1;
-      // A line that is longer than the read buffer is skipped, because no operation is that long.
+      // Skip any line longer than the read buffer, since no operation is that long.
       this.#readBytes += end === 0 && length === mostBytesOfLook ? length : end;
       return read.toString('utf8', 0, end);
     } finally {
@@ -81,7 +81,7 @@ export class LiveRun {
   }
 }
 
-/** Parses a line of a history. Null if it is not an operation, since the file may come from anywhere. */
+/** Parses a history line. Returns null if it is not a valid operation, since the file may come from anywhere. */
 function operationIn(line: string): Operation | null {
   try {
     const { type, process, f, time, value } = (JSON.parse(line) ?? {}) as Partial<Operation>;

@@ -2,15 +2,15 @@ import { existsSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { asChaosError, UsageError } from '../base/errors.ts';
 
-/** The modules of this package, by the names under which users' modules import them. Users' modules get these copies instead of loading new ones. */
+/** This package's modules, keyed by import specifier. User modules receive these instances instead of loading their own copies. */
 export async function ownModules(): Promise<ReadonlyMap<string, object>> {
   const names = ['', '/checker', '/model', '/raft', '/simulator'].map((part) => `raft-chaos${part}`);
   return new Map(await Promise.all(names.map(async (name) => [name, (await import(name)) as object] as const)));
 }
 
 /**
- * Loads the default export of a user's module in TypeScript, JavaScript or JSON. `option` is the command line option that named it.
- * Throws a UsageError if it cannot be loaded.
+ * Loads the default export of a user's TypeScript, JavaScript or JSON module. `option` is the command-line option that specified it. Throws a
+ * UsageError if the module cannot be loaded.
  */
 export async function loadModule(option: string, path: string): Promise<unknown> {
   const file = resolve(path);
@@ -19,7 +19,7 @@ export async function loadModule(option: string, path: string): Promise<unknown>
   }
   if (file.endsWith('.json')) return readJson(option, path);
   const { createJiti } = await import('jiti');
-  // The loader must not store compiled modules on disk, because other users of this machine may share the folder for them.
+  // Disable the loader's on-disk cache, because the cache folder may be shared with other users on this machine.
   const loader = createJiti(file, { fsCache: false, virtualModules: Object.fromEntries(await ownModules()) });
   let loaded: object;
   try {

@@ -5,18 +5,18 @@ import type { RecordOperation } from './clients.ts';
 import type { RunOptions } from './options.ts';
 
 const periodMs = 1000;
-/** The maximum factor by which time limits are extended on a busy machine. */
+/** The maximum factor by which timeouts are extended on a busy machine. */
 const mostExtension = 4;
 
 /**
- * The delays in milliseconds that most users' systems tolerate. Their nodes exchange messages about every 100 ms, and elect a new leader
+ * The delays that a typical user-supplied system tolerates, in milliseconds. Its nodes exchange messages about every 100 ms, and elect a new leader
  * after a second or more.
  */
 const foreignTolerance = { slowedFromMs: 100, nodesMs: 1000 };
 
 /**
- * The longest delays of the nodes and the controller that do not disturb a run. After a longer delay of the leader, its followers would elect
- * another one. After a longer delay of the controller, operations would time out.
+ * Returns the longest node and controller stalls that a run can tolerate. If the leader stalled for longer, its followers would elect a new one. If
+ * the controller stalled for longer, operations would time out.
  */
 export function toleranceOf({ timing, opTimeoutMs }: RunOptions): Tolerance {
   if (timing === null) {
@@ -36,7 +36,7 @@ export function toleranceOf({ timing, opTimeoutMs }: RunOptions): Tolerance {
   };
 }
 
-/** Measures during a run how busy the machine is, and records the results as `machine-load` operations. Does nothing in simulations. */
+/** Measures machine load during a run, and records the results as `machine-load` operations. Does nothing in simulations. */
 export class MachineWatch {
   readonly #cluster: Cluster;
   readonly #tolerance: Tolerance;
@@ -61,12 +61,12 @@ export class MachineWatch {
     return this.#lostNs / 1e6;
   }
 
-  /** Starts adding the measurements to the history. */
+  /** Starts recording measurements in the history. */
   recordTo(record: RecordOperation): void {
     this.#record = record;
   }
 
-  /** Starts a time limit. The time during which the machine was too busy does not count, up to three times the limit. */
+  /** Creates a deadline `timeoutMs` from now. Time lost to machine overload extends the deadline, by up to three times `timeoutMs`. */
   deadline(timeoutMs: number): Deadline {
     const { clock } = this.#cluster;
     const startNs = clock.nowNs();

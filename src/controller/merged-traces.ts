@@ -4,21 +4,21 @@ import type { TracedEvent, TraceObserver } from '../system/observer.ts';
 import { machinesOf } from './options.ts';
 import { runFiles, type TestRecord } from './run-folder.ts';
 
-/** The maximum number of bytes that are read from each trace, so that reading takes only seconds. */
+/** The maximum number of bytes to read from each trace. This keeps the reading time to a few seconds. */
 const mostTraceBytes = 512 * 1024 * 1024;
 const longestLine = 1024 * 1024;
 
 export interface MergedLine {
   readonly node: string;
-  /** The time of the line, in nanoseconds since the start of the run. */
+  /** The line's timestamp, in nanoseconds since the start of the run. */
   readonly timeNs: number;
-  /** The event that the line describes. Null if the line could not be parsed, or if this entry stands for missing lines. */
+  /** The parsed event. Null if the line could not be parsed, or if this entry marks a gap in the trace. */
   readonly event: TracedEvent | null;
-  /** Whether this entry stands for missing lines. Lines are missing if they or the whole trace are too long, or after a disk error. */
+  /** Whether this entry marks a gap in the trace. Gaps are caused by overlong lines, an oversized trace or a disk error. */
   readonly isLeftOut: boolean;
 }
 
-/** The traces of a run, sorted by time. Clocks differ slightly, so lines of different nodes may be in the wrong order. */
+/** A run's traces, merged in time order. Clocks differ slightly, so lines from different nodes may be out of order. */
 export class MergedTraces {
   readonly nodes: readonly string[];
   readonly #sources: readonly Source[];
@@ -36,7 +36,7 @@ export class MergedTraces {
     this.nodes = this.#sources.map(({ node }) => node);
   }
 
-  /** The next line of any node, in order of time. Null after the last one. */
+  /** Returns the earliest remaining line from any node, or null if there are no more. */
   async next(): Promise<MergedLine | null> {
     let first: Source | null = null;
     for (const source of this.#sources) {
@@ -47,10 +47,10 @@ export class MergedTraces {
   }
 }
 
-/** Reads the trace of one node in advance, and converts its times to those of the run. */
+/** Reads ahead in one node's trace, and converts its timestamps to the run's clock. */
 class Source {
   readonly node: string;
-  /** The time of the next line, in nanoseconds since the start of the run. */
+  /** The next line's timestamp, in nanoseconds since the start of the run. */
   timeNs = 0;
   isOver = false;
   readonly #lines: AsyncGenerator<readonly string[] | null>;
@@ -95,15 +95,12 @@ class Source {
 
   #look(): void {
     const event = this.#events[this.#at];
-    // An unreadable line has no time, so it keeps the time of the line before it.
+    // An unparsable line has no timestamp, so it inherits the previous line's.
     if (event) this.timeNs = event.time + this.#offsetNs;
   }
 }
 
-/**
- * Reads the lines of a file in groups. Yields null in place of missing lines. Lines are missing if they or the file are too long, or after a
- * disk error.
- */
+/** Reads a file's lines in batches. Yields null to mark a gap caused by an overlong line, an oversized file or a disk error. */
 export async function* linesOf(path: string, mostBytes = mostTraceBytes): AsyncGenerator<readonly string[] | null> {
   const decoder = new TextDecoder();
   let left = mostBytes;
@@ -119,14 +116,15 @@ export async function* linesOf(path: string, mostBytes = mostTraceBytes): AsyncG
         yield null;
         return;
       }
-      // A line of more than `longestLine` characters is not from a trace. It is dropped, and its remainder counts as one unreadable line.
+      // A line longer than `longestLine` characters cannot be a trace line. Drop what has been read so far. The remainder counts as one unparsable
+      // line.
       if (rest.length > longestLine) {
         rest = '';
         yield null;
       }
     }
   } catch {
-    // After a disk error the rest of the trace is missing. An incomplete report is better than none.
+    // After a disk error, treat the rest of the trace as missing. An incomplete report is better than none.
     yield null;
   }
   if (rest !== '') yield [rest];

@@ -29,11 +29,11 @@ export interface JudgeRequest
   /** The nodes' output, if the history belongs to a run, and the patterns to search for. */
   readonly logs?: readonly NodeLog[];
   readonly logPatterns?: readonly LogPattern[];
-  /** Whether the beginning of the history may be missing. */
+  /** Whether the history may be missing its beginning. */
   readonly partial?: boolean;
 }
 
-/** Options that only some checkers support, with their names on the command line. */
+/** Options that only some checkers support, mapped to their command-line flags. */
 const optionNames = {
   initial: '--initial',
   nilRead: '--nil-read',
@@ -65,7 +65,7 @@ export const knownOptions: Readonly<Record<string, readonly OptionName[]>> = {
   'rw-register': ['initial', 'partial', 'consistencyModels', 'anomalies'],
 };
 
-/** For each model, the options that make no sense for it, although the linearizability checker supports them. */
+/** For each model, the linearizability checker options that do not apply to it. */
 const unknownToModels: Readonly<Record<string, readonly OptionName[]>> = {
   mutex: ['initial', 'partial'],
   counter: ['partial'],
@@ -73,8 +73,8 @@ const unknownToModels: Readonly<Record<string, readonly OptionName[]>> = {
 };
 
 /**
- * Throws a UsageError for options that a checker does not support, because ignoring them could make its verdict wrong. `model` is the model
- * of the linearizability checker.
+ * Throws a UsageError for any option that the checker does not support, because ignoring it could produce a wrong verdict. `model` is the
+ * linearizability checker's model.
  */
 function refuseUnknownOptions(checker: string, request: JudgeRequest, model?: string): void {
   const known = knownOptions[checker] ?? [];
@@ -93,13 +93,13 @@ export interface NamedChecker {
   readonly summary: string;
 }
 
-/** The checkers of transactions. Their names are valid for both `--checker` and `--model`. */
+/** The transaction checkers. Their names are valid for both `--checker` and `--model`. */
 const transactionCheckers: readonly NamedChecker[] = [
   { name: 'list-append', summary: 'transactions of reads and appends of lists show no anomaly that is ruled out' },
   { name: 'rw-register', summary: 'transactions of reads and writes of registers show no anomaly that is ruled out' },
 ];
 
-/** The values of `--model`. */
+/** The valid values for `--model`. */
 export const modelNames: readonly NamedChecker[] = [
   ...models
     .filter(({ name }) => !invariants.some((invariant) => invariant.name === name))
@@ -118,7 +118,7 @@ export const modelNames: readonly NamedChecker[] = [
 const linearizability = 'linearizability';
 const logs = 'logs';
 
-/** The values of `--checker`. */
+/** The valid values for `--checker`. */
 export const checkerNames: readonly NamedChecker[] = [
   { name: totalOrderVocabulary.name, summary: 'every node delivers the same messages in the same order' },
   { name: linearizability, summary: 'each operation took effect at one moment; by one of the models' },
@@ -130,7 +130,7 @@ export const checkerNames: readonly NamedChecker[] = [
   ...transactionCheckers,
 ];
 
-/** For each format of histories, the meaning of ambiguous results, such as a read that returns nil. Options of the user come first. */
+/** How each history format interprets ambiguous results, such as a read that returns nil. The user's options take precedence. */
 export const formatSemantics: Readonly<Record<HistoryFormat, Semantics>> = {
   jsonl: defaultSemantics,
   edn: { nilRead: 'unknown', failedCas: 'never-happened' },
@@ -142,7 +142,7 @@ export const formatSemantics: Readonly<Record<HistoryFormat, Semantics>> = {
   plume: defaultSemantics,
 };
 
-/** The requested checker or model. Undefined if none was requested. Throws a UsageError if both are given and exclude each other. */
+/** Returns the requested checker or model name, or undefined if neither was given. Throws a UsageError if the two conflict. */
 export function nameAskedFor({ checker, model }: JudgeRequest): string | undefined {
   if (checker !== undefined && model !== undefined && checker !== linearizability) {
     throw new UsageError('bad-option', `--checker ${checker} does not use a model, but --model ${model} is given`, {
@@ -152,7 +152,7 @@ export function nameAskedFor({ checker, model }: JudgeRequest): string | undefin
   return model ?? checker;
 }
 
-/** A checker that might fit a requested name or the operations of a history. */
+/** A checker that may match a requested name or a history's operations. */
 interface Candidate {
   readonly name: string;
   /** The operations that the checker supports. Null if it supports all. */
@@ -163,8 +163,8 @@ interface Candidate {
 }
 
 /**
- * Chooses the checker for a history. Some names, such as `set`, stand for both a checker and a model; the first one that supports all
- * operations of the history is used. Throws a UsageError if there is none.
+ * Chooses the checker for a history. Some names, such as `set`, refer to both a checker and a model. In that case, the first one that supports all of
+ * the history's operations is used. Throws a UsageError if no checker matches.
  */
 export function checkersFor(history: readonly Operation[], request: JudgeRequest): Readonly<Record<string, Checker>> {
   const name = nameAskedFor(request);
@@ -172,7 +172,7 @@ export function checkersFor(history: readonly Operation[], request: JudgeRequest
   const [first] = candidates;
   if (first === undefined) throw noSuch(name ?? '', request.model === undefined ? 'checker' : 'model');
   const functions = [...functionsOf(history)];
-  // If no candidate supports all operations of the history, the first candidate is used. Its error then names an unsupported operation.
+  // If no candidate supports every operation, fall back to the first, whose error will name an unsupported operation.
   const meant = candidates.find((each) => functions.every((f) => each.functions?.includes(f) ?? true)) ?? first;
   refuseUnknownOptions(meant.name, request, meant.model);
   return { [meant.name]: meant.checker(request) };
@@ -185,7 +185,7 @@ function candidatesNamed(name: string, history: readonly Operation[], request: J
   const known = models.filter((each) => each.name === name || each.aliases.includes(name)).map(ofModel);
   if (checker === linearizability) return known;
   const promises = [...transactional, totalOrder, ...invariants.map(ofInvariant)].filter((each) => each.name === name);
-  // With `--model`, an alias such as `queue` means the model and not the checker of the same name.
+  // With `--model`, an alias such as `queue` refers to the model rather than the checker of the same name.
   const isAlias = models.some(({ aliases }) => aliases.includes(name));
   return model !== undefined && isAlias ? [...known, ...promises] : [...promises, ...known];
 }
@@ -215,8 +215,8 @@ function ofModel(model: AnyModel): Candidate {
 }
 
 /**
- * The meaning of ambiguous results in a history, such as a read that returns nil. The user's options come first, then the conventions of the
- * model, then those of the format.
+ * Determines how to interpret ambiguous results in a history, such as a read that returns nil. The user's options take precedence over the model's
+ * conventions, which take precedence over the format's.
  */
 export function semanticsOf(request: JudgeRequest, ofModel: Partial<Semantics> = {}): Semantics {
   const usual: Semantics = { ...formatSemantics[request.format], ...ofModel };
@@ -248,15 +248,12 @@ function logChecker({ logs: stored, logPatterns }: JudgeRequest): Checker {
   });
 }
 
-/**
- * Loads the checkers of transactions only when they are needed, because they are a third of all checker code. Uses `require`, because
- * judging is synchronous.
- */
+/** Loads the transaction checkers lazily, because they make up a third of all checker code. Uses `require` because judging is synchronous. */
 function loadElle(): typeof import('../checker/elle/check.ts') {
   return createRequire(import.meta.url)('../checker/elle/check.js');
 }
 
-/** The checker of transactions with this name. Undefined for other names. Throws a UsageError for unsupported options. */
+/** Returns the named transaction checker, or undefined if there is none. Throws a UsageError for unsupported options. */
 export function transactionChecker(name: string, request: JudgeRequest): OnePassChecker | undefined {
   const { consistencyModels, anomalies, initial } = request;
   const options = {
@@ -276,8 +273,8 @@ export function transactionChecker(name: string, request: JudgeRequest): OnePass
 }
 
 /**
- * The checkers of a workload, configured with the system's promise and the limits. Without a promise, the strongest consistency is
- * expected. If a checker refuses a history, only its own verdict is "unknown".
+ * Returns a workload's checkers, configured with the system's consistency promise and the resource limits. If there is no promise, the strongest
+ * consistency level is assumed. If a checker rejects a history as input, only that checker's verdict becomes "unknown".
  */
 export function checkersOf(
   { checkers, promises }: Workload,
@@ -307,7 +304,7 @@ function withoutRefusal<Result>(judge: () => Result): Result {
   }
 }
 
-/** Chooses a checker according to the operations in the history. */
+/** Infers a checker from the operations in the history. */
 function guess(history: readonly Operation[]): Candidate {
   const functions = functionsOf(history);
   if (functions.has('txn')) return guessTransactions(history);
@@ -318,8 +315,8 @@ function guess(history: readonly Operation[]): Candidate {
 }
 
 /**
- * Chooses the checker for a history of transactions, according to their writes. Transactions that contain the full words `read` and `write`,
- * instead of `r` and `w`, are judged by a model.
+ * Infers the checker for a transactional history from its writes. Transactions that spell out `read` and `write` instead of `r` and `w` are judged by
+ * a model.
  */
 function guessTransactions(history: readonly Operation[]): Candidate {
   const name = checkerOfWrites(history);
@@ -330,7 +327,7 @@ function guessTransactions(history: readonly Operation[]): Candidate {
   return transactional.find((each) => each.name === (name ?? 'list-append')) as Candidate;
 }
 
-/** The checker for these transactions, determined by the first write. Undefined if there are no writes. */
+/** Picks the checker for these transactions based on their first write. Undefined if there are no writes. */
 export function checkerOfWrites(transactions: Iterable<Operation>): 'list-append' | 'rw-register' | undefined {
   for (const { process, value } of transactions) {
     if (process === 'nemesis') continue;
@@ -353,15 +350,15 @@ function guessModel(history: readonly Operation[]): AnyModel {
 }
 
 /**
- * The error for a history that no checker supports. It names the unknown operation, or says that no checker supports all of the operations
- * together.
+ * Creates the error for a history that no checker supports. The message either names the unknown operation, or says that no single checker supports
+ * this combination of operations.
  */
 function unrecognized(history: readonly Operation[]): UsageError {
   const functions = [...functionsOf(history)];
   const checkers = [totalOrder, ...invariants, ...models];
   const known = checkers.flatMap((each) => each.functions ?? []);
-  // The error suggests names that checkers know. A history with keys is probably from a key-value store, so the models of registers and
-  // key-value stores are tried before other models.
+  // Suggest operation names that the checkers do support. A history with keys probably comes from a key-value store, so try the register and
+  // key-value models first.
   const likeliest = history.some(({ key }) => key !== undefined) ? checkers : checkers.toReversed();
   const renaming = likeliest
     .map((each) => renamingInWords(functions, each.functions ?? []))

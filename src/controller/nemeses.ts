@@ -33,14 +33,14 @@ export function requireInjectable({ options, plan = options.script?.faults, clus
   });
 }
 
-/** The nodes that do not start with the others, because of a fault that begins with the run. */
+/** The nodes whose startup is delayed by a fault that is active from the start of the run. */
 export function lateNodes({ options, plan = options.script?.faults, cluster }: FaultContext): readonly string[] {
   const targets =
     plan?.map(({ target }) => target) ?? options.nemeses.map((spec) => targetFromStart(spec, cluster.nodes));
   return targets.flatMap((target) => (target?.['fault'] === 'late' ? nodesOf(target, cluster) : []));
 }
 
-/** Starts the nemeses, which inject the faults of a run. `originNs` is the time at which the history begins. */
+/** Starts the nemeses that inject a run's faults. `originNs` is the time at which the history begins. */
 export function startedNemeses(
   context: FaultContext & { readonly trial: FailoverTrial | undefined },
   random: Random,

@@ -27,50 +27,52 @@ import type { Script } from './script.ts';
 
 export interface RunOptions extends NodeOptions {
   readonly backend: 'docker' | 'sim';
-  /** The name of the system under test. `raft` is the Raft node of this package. */
+  /** The name of the system under test. `raft` is the built-in Raft node. */
   readonly system: string;
-  /** The facts about a user's system that are needed to judge a run without loading its module. Null for the Raft node of this package. */
+  /** Enough information about a user's system to judge a run without loading the system's module. Null for the built-in Raft node. */
   readonly foreign: ForeignSystem | null;
-  /** The names of the nodes that serve clients. `machinesOf` adds those that they depend on. */
+  /** The names of the nodes that serve clients. `machinesOf` also includes their dependencies. */
   readonly nodes: readonly string[];
   readonly workload: string;
-  /** The path of the user's module with the workload, as given on the command line. Null for built-in workloads. */
+  /** The path to the user's workload module, as given on the command line. Null for built-in workloads. */
   readonly workloadModule: string | null;
-  /** The nemeses in the format of the command line, such as `partition:shape=halves:every=10`. */
+  /** The nemeses in command-line syntax, such as `partition:shape=halves:every=10`. */
   readonly nemeses: readonly string[];
   readonly timeLimitMs: number;
-  /** Operations per second, for all clients together. */
+  /** Total operations per second across all clients. */
   readonly rate: number;
   readonly concurrency: number;
   readonly readers: number;
   readonly opTimeoutMs: number;
   readonly recoveryTimeoutMs: number;
   readonly seed: number;
-  /** The addresses of the Docker engines over which the nodes are distributed. Empty to use only the engine of DOCKER_HOST. */
+  /** The addresses of the Docker engines to distribute the nodes across. If empty, only the engine at DOCKER_HOST is used. */
   readonly engines: readonly string[];
   readonly clientAddresses: ClientAddressKind;
-  /** The ranges of the latencies of the simulated network and disks. Null if the run uses real ones. */
+  /** Latency ranges for the simulated network and disks. Null if the run is not simulated. */
   readonly world: WorldOptions | null;
-  /** Whether an observer checks after each step that the nodes follow the rules of their protocol. Only possible in simulations. */
+  /** Whether an observer checks the nodes for protocol violations after each step. Supported only in simulations. */
   readonly watched: boolean;
-  /** The fixed faults and operations that the run repeats, usually from shrinking a failed run. Null if nemeses and clients choose them at random. */
+  /**
+   * A fixed list of faults and operations to replay, usually produced by shrinking a failed run. Null if the nemeses and clients choose at random.
+   */
   readonly script: Script | null;
 }
 
 export interface ForeignSystem {
-  /** The path of the module that defines the system, as given on the command line. */
+  /** The path to the module that defines the system, as given on the command line. */
   readonly module: string;
-  /** The system's own options, with defaults filled in. */
+  /** The system-specific options, with defaults filled in. */
   readonly options: Readonly<Record<string, string>>;
-  /** The consistency model that the system promises for the workload. Null if the workload is not judged by a consistency model. */
+  /** The consistency model that the system promises for the workload. Null if the workload is not checked against a consistency model. */
   readonly promise: string | null;
-  /** The maximum time until a healthy majority serves clients again after a fault. Null if the system promises none. */
+  /** The maximum time a healthy majority may take to resume serving clients after a fault. Null if the system makes no such promise. */
   readonly failoverMs: number | null;
   /** The names of the programs that the nodes depend on. Absent if there are none. */
   readonly dependencies?: readonly string[];
 }
 
-/** All nodes of a run: those that serve clients, and those that they depend on. */
+/** All nodes in a run: the nodes that serve clients, plus their dependencies. */
 export function machinesOf({ nodes, foreign }: Pick<RunOptions, 'nodes' | 'foreign'>): readonly string[] {
   return [...nodes, ...(foreign?.dependencies ?? [])];
 }
@@ -80,14 +82,14 @@ export interface LoadedSystem {
   readonly definition: SystemDefinition;
 }
 
-/** Simulated latencies in microseconds. Each range consists of the shortest and the longest latency. */
+/** Simulated latencies in microseconds, each given as a minimum and a maximum. */
 export interface WorldOptions {
   readonly linkLatencyUs: Range;
   readonly syncLatencyUs: Range;
   readonly readLatencyUs: Range;
 }
 
-/** The options that the user has given. The others get defaults, or random values in a swarm, which makes many different runs. */
+/** The options specified by the user. Omitted options get their defaults, except in a swarm, which randomizes them across many runs. */
 export interface GivenOptions
   extends GivenNodeOptions,
     Partial<
@@ -97,7 +99,7 @@ export interface GivenOptions
       >
     > {
   readonly backend: RunOptions['backend'];
-  /** The user's system. If it is absent, the Raft node of this package is tested. */
+  /** The user's system. If absent, the built-in Raft node is tested. */
   readonly system?: LoadedSystem;
   readonly systemOptions?: Readonly<Record<string, string>>;
   readonly nodeCount?: number;
@@ -112,30 +114,30 @@ export type Concurrency = { readonly count: number } | { readonly perNode: numbe
 
 export const defaultTimeLimitMs = 30_000;
 export const mostNodes = 100;
-/** The highest rate of operations per second. */
+/** The maximum rate, in operations per second. */
 export const highestRate = 100_000;
 
 /**
- * The default time in milliseconds until a user's system must serve clients again after a fault. Databases commonly take up to 10 seconds
- * to detect a dead leader and elect another.
+ * The default time, in milliseconds, within which a user's system must resume serving clients after a fault. Databases commonly take up to 10 seconds
+ * to detect a dead leader and elect a new one.
  */
 const defaultFailoverMs = 15_000;
 
 /**
- * The default time limit for an operation on a user's system, in milliseconds. It is short compared with a fault of 5 seconds, because many
- * systems do not answer requests that wait for a dead leader. With a longer limit, all clients could be blocked for the whole fault, and
- * stale reads would go unnoticed because nobody writes.
+ * The default operation timeout for a user's system, in milliseconds. It is well below the length of a 5-second fault, because many systems leave
+ * requests hanging while the leader is dead. With a longer timeout, every client could block for the entire fault. There would be no writes, so stale
+ * reads would go unnoticed.
  */
 const foreignOpTimeoutMs = 2000;
 
-/** Typical latencies of a local network and a solid-state disk. */
+/** Typical latencies for a LAN and an SSD. */
 const defaultWorld: WorldOptions = {
   linkLatencyUs: [50, 500],
   syncLatencyUs: [200, 2000],
   readLatencyUs: [5, 50],
 };
 
-/** Completes the user's options with defaults. Throws a UsageError for options that contradict each other. */
+/** Fills in defaults for the options that the user omitted. Throws a UsageError if options conflict. */
 export function completeOptions(given: GivenOptions, seed: number): RunOptions {
   const system = given.system?.definition ?? ownSystem;
   requireBackend(given.backend, system);
@@ -182,7 +184,7 @@ export function completeOptions(given: GivenOptions, seed: number): RunOptions {
   return options;
 }
 
-/** Throws a UsageError if the nodes of the system cannot run on this backend. */
+/** Throws a UsageError if the system cannot run on the given backend. */
 function requireBackend(backend: RunOptions['backend'], system: SystemDefinition): void {
   if (backend === 'docker' && !canRunInDocker(system)) {
     const found = `the system ${system.name} cannot run in Docker: ${lacking(system, 'image', 'program')}`;
@@ -199,7 +201,7 @@ function requireBackend(backend: RunOptions['backend'], system: SystemDefinition
   }
 }
 
-/** Names the first program of a system that has none of these fields: the program of the nodes, or a dependency. */
+/** Describes the first of the system's programs that has none of the given fields. This is either the main program or a dependency. */
 function lacking(system: SystemDefinition, ...fields: readonly ('image' | 'program' | 'simulate')[]): string {
   const lacksAll = (program: Dependency): boolean => fields.every((field) => program[field] === undefined);
   const dependency = [...dependenciesOf(system)].find(([, each]) => lacksAll(each))?.[0];
@@ -207,16 +209,16 @@ function lacking(system: SystemDefinition, ...fields: readonly ('image' | 'progr
 }
 
 /**
- * The default number of clients: two per node, or ten for a user's system with fewer than five nodes. With fewer clients, operations would
- * rarely conflict, and isolation would not be tested.
+ * The default number of clients: two per node, or ten in total for a user's system with fewer than five nodes. With fewer clients, operations would
+ * rarely conflict and isolation would go untested.
  */
 function defaultConcurrency({ system }: GivenOptions, nodeCount: number): Concurrency {
   return system !== undefined && nodeCount < 5 ? { count: 10 } : { perNode: 2 };
 }
 
 /**
- * The default time limit for the recovery after the last fault, in milliseconds. For a user's system it is at least the time limit for the first
- * start, because killed nodes have to start again. Simulated nodes start at once.
+ * The default timeout for recovery after the last fault, in milliseconds. For a user's system it is at least the startup timeout, because killed
+ * nodes have to restart. Simulated nodes start instantly.
  */
 function defaultRecoveryTimeoutMs({ backend, system }: GivenOptions): number {
   if (backend === 'sim' || system === undefined) return 30_000;
@@ -224,8 +226,8 @@ function defaultRecoveryTimeoutMs({ backend, system }: GivenOptions): number {
 }
 
 /**
- * The default nemeses. If the system has dependencies, such as a database, one nemesis drops some of their answers. The nodes then repeat their
- * requests, which reveals most mistakes of such systems.
+ * The default nemeses. If the system has dependencies, such as a database, one nemesis drops some of the dependencies' responses. This forces the
+ * nodes to retry their requests, which exposes most bugs in such systems.
  */
 function defaultNemeses(nodeCount: number, dependencies: readonly string[]): readonly string[] {
   if (dependencies.length > 0) return ['partition', 'kill', `network:fault=answers:nodes=${dependencies.join('+')}`];
@@ -238,7 +240,7 @@ function foreignSystem({ system, systemOptions = {} }: GivenOptions, workload: s
   if (system === undefined) return null;
   const { promises = [], client = workload } = workloadNamed(workload);
   const promised = definition.promises?.(options) ?? {};
-  // A workload that uses the client of another one gets the same promise, if it knows it.
+  // A workload that reuses another workload's client also inherits that workload's promise, provided it supports the promised model.
   const promise = promised[workload] ?? promises.find((known) => known === promised[client]);
   if (promise !== undefined && !promises.includes(promise)) {
     const what = promises.length === 0 ? `${workload} is not judged by a consistency model` : `there is no ${promise}`;
@@ -246,8 +248,8 @@ function foreignSystem({ system, systemOptions = {} }: GivenOptions, workload: s
       remedy: promises.length === 0 ? 'Leave out this promise.' : `There are: ${promises.join(', ')}.`,
     });
   }
-  // A Node.js program promises no failover time by default. Many services have one instance or one database that all others need, so they cannot
-  // serve clients without it.
+  // By default, a Node.js program promises no failover time. Many services rely on a single instance or database and cannot serve clients while it is
+  // down.
   const { program, failoverMs = program === undefined ? defaultFailoverMs : null } = definition;
   const dependencies = [...dependenciesOf(definition).keys()];
   return {
@@ -279,7 +281,7 @@ function countOf(asked: Concurrency, nodeCount: number): number {
   return 'count' in asked ? asked.count : asked.perNode * nodeCount;
 }
 
-/** The services of a docker-compose project that have clients. `--nodes` cannot change their number. */
+/** The docker-compose services that serve clients. `--nodes` cannot change how many there are. */
 function servicesOf(
   { compose, services }: ComposeProject,
   dependencies: readonly string[],
@@ -299,7 +301,7 @@ function servicesOf(
   );
 }
 
-/** Throws a UsageError if options for containers are used with a simulation or a docker-compose project. */
+/** Throws a UsageError if container options are used with a simulation or a docker-compose project. */
 function assertForContainers({ backend, clientAddresses, engines }: RunOptions, { image }: SystemDefinition): void {
   const bad = (found: string, remedy: string) => new UsageError('bad-option', found, { remedy });
   if (backend === 'sim' && (clientAddresses !== 'auto' || engines.length > 0)) {
@@ -325,13 +327,13 @@ function worldOf({ backend, linkLatencyUs, syncLatencyUs, readLatencyUs }: Given
   });
 }
 
-/** Throws a UsageError for options that contradict each other. */
+/** Throws a UsageError if options conflict. */
 export function assertSound(options: RunOptions): void {
   const { workload, workloadModule, nemeses, seed, concurrency } = options;
   if (workloadModule === null) workloadNamed(workload);
   const nodes = machinesOf(options);
   const hosts = hostsOf(nodes, options.engines);
-  // Creating a nemesis checks its schedule. The faults of a script need no such check, because their times are fixed.
+  // Creating a nemesis validates its schedule. Scripted faults need no validation, because their times are fixed.
   for (const spec of nemeses.filter((each) => options.script === null && isLoaded(each.replace(/:.*/, ''))))
     createNemesis(spec, { random: seededRandom(seed), nodes, hosts }, options.timeLimitMs);
   if (options.timing !== null) assertTimesFit(options, options.timing);

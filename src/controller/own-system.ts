@@ -7,21 +7,21 @@ import { raft, raftSystem } from '../node/raft.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import type { SystemObserver, TraceObserver } from '../system/observer.ts';
 
-/** The options of a run that depend on the system under test. */
+/** The run options that depend on the system under test. */
 interface TestedOptions extends NodeOptions {
   readonly foreign: { readonly failoverMs: number | null } | null;
   readonly script: object | null;
 }
 
-/** The Raft node of this package as a system under test, with its default settings. A run tests it unless the user names another system. */
+/** The built-in Raft node as a system under test, with default settings. It is used unless the user specifies another system. */
 export const ownSystem: SystemDefinition = raft;
 
-/** The definition of the Raft node of this package, with the settings of a run. */
+/** The system definition for the built-in Raft node, configured with a run's settings. */
 function ownSystemOf({ timing, ...options }: NodeOptions): SystemDefinition {
   return raftSystem({ ...options, timing: present(timing, 'a run of our own node has its time-outs') });
 }
 
-/** The definition of the system that a run tests. `loaded` comes from the user's module, and is undefined for the Raft node of this package. */
+/** The definition of the system under test. `loaded` is the definition from the user's module, or undefined for the built-in Raft node. */
 export function testedSystem(
   options: NodeOptions & { readonly foreign: object | null },
   loaded: SystemDefinition | undefined,
@@ -30,8 +30,8 @@ export function testedSystem(
 }
 
 /**
- * The observer that reads the traces of a run. Undefined if there is none. For a user's system it is `brought`, the observer from the user's
- * module. If that is missing, the observer of a simulation shows the messages between the nodes.
+ * The observer that reads a run's traces, or undefined if there is none. A user's system uses `brought`, the observer supplied by its module. If the
+ * module supplies none, simulations fall back to an observer that shows the messages between nodes.
  */
 export function traceObserverOf(
   options: NodeOptions & { readonly foreign: object | null; readonly backend: string },
@@ -41,21 +41,21 @@ export function traceObserverOf(
   return brought?.traces ?? (options.backend === 'sim' ? trafficObserver : undefined);
 }
 
-/** Throws a UsageError if the Raft node of this package has no planted bug with this name. */
+/** Looks up one of the built-in Raft node's planted bugs by name. Throws a UsageError if there is no such bug. */
 export function ownBug(name: string): ReturnType<typeof plantedBug> {
   return plantedBug(name);
 }
 
-/** A time in milliseconds that is longer than any run. It is the failover limit for systems that promise no availability during faults. */
+/** A duration longer than any run, in milliseconds. Used as the failover limit for systems that do not promise availability during faults. */
 const longerThanRunsMs = 1e9;
 
-/** The longest time without progress that a healthy majority may need after a fault, in milliseconds. */
+/** How long a healthy majority may go without making progress after a fault, in milliseconds. */
 export function patienceMsOf({ foreign, timing }: TestedOptions): number {
   if (foreign !== null) return foreign.failoverMs ?? longerThanRunsMs;
   return Math.max(defaultPatienceMs, 5 * (timing?.electionTimeoutMs[1] ?? 0));
 }
 
-/** Whether a run tests its clients before the first fault. Those of this package are known to work, and so are those of a run with a script. */
+/** Whether a run must test its clients before the first fault. Built-in clients and clients in scripted runs are already known to work. */
 export function hasUntestedClients({ foreign, script }: TestedOptions): boolean {
   return foreign !== null && script === null;
 }

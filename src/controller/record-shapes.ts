@@ -102,7 +102,7 @@ const runOptions: FieldChecks = {
   ),
 };
 
-/** The missing or wrong fields of `test.json`. */
+/** Lists the missing or invalid fields in `test.json`. */
 export function wrongInTestRecord(record: unknown): readonly string[] {
   const options = isRecord(record) ? record['options'] : {};
   return [
@@ -140,7 +140,7 @@ export function wrongInResults(document: unknown): readonly string[] {
 const isCommit = isOptional(isNullOr(isText));
 const isNightMark = isRecordWith({ id: isText, startedAt: isText, commit: isCommit });
 
-/** Checks the format of an entry in `raft-chaos.failures.json`, the list of known failures. */
+/** Validates an entry in `raft-chaos.failures.json`, the list of known failures. */
 export const isKnownFailure = isRecordWith({
   fingerprint: isText,
   command: isText,
@@ -151,7 +151,7 @@ export const isKnownFailure = isRecordWith({
   test: isText,
 });
 
-/** Checks the format of a line in `nights/history.jsonl`. Each line describes a past night of test runs. */
+/** Validates a line in `nights/history.jsonl`. Each line describes a past night of test runs. */
 export const isPastNight = isRecordWith({
   id: (id) => isText(id) && /^\w[\w.-]*$/.test(id),
   startedAt: isText,

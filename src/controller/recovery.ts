@@ -12,19 +12,19 @@ import type { RecordOperation } from './clients.ts';
 const probePauseMs = 100;
 
 export interface RecoveryRequest {
-  /** The time that the system has to recover. */
+  /** The time allowed for the system to recover. */
   readonly timeoutMs: number;
-  /** The end of the time for the recovery. It is extended if the machine is too busy. */
+  /** The recovery deadline. It is extended if the machine is overloaded. */
   readonly deadline: Deadline;
-  /** Whether the system supports membership changes, so that all nodes can be made voters again. */
+  /** Whether the system supports membership changes. If so, recovery makes every node a voter again. */
   readonly restoresMembership: boolean;
 }
 
 /**
- * Waits for recovery after all faults are healed: makes all nodes voters again, and repeats an operation on each node until it succeeds
- * or time is up. The result is recorded as an operation `recovery`.
+ * Waits for the cluster to recover after all faults have been healed. Makes every node a voter again, and retries an operation on each node until it
+ * succeeds or the deadline passes. The result is recorded as a `recovery` operation.
  *
- * Resolves to the nodes that answered. Rejects with `network-lost` if recovery failed because the machines could not reach each other.
+ * Resolves to the nodes that responded. Rejects with `network-lost` if recovery failed because the machines could not reach each other.
  */
 export async function awaitRecovery(
   cluster: Cluster,
@@ -38,8 +38,8 @@ export async function awaitRecovery(
   const startNs = clock.nowNs();
   const sinceStartMs = (): number => Math.round((clock.nowNs() - startNs) / 1e6);
   record({ type: 'invoke', process: 'nemesis', f: 'recovery', value: { timeoutMs } });
-  // The network between the machines is tested at the beginning and at the end of the recovery. If it was closed at the beginning, the cluster
-  // had too little time to recover.
+  // The network between the machines is probed at both the start and the end of recovery. If it was down at the start, the cluster did not get its
+  // full time to recover.
   const closedAtFirst = closedLinks(cluster).catch(() => []);
   const silent: { [node: string]: SilentNode } = {};
   const untilAnswers = async (node: string): Promise<number | null> => {
@@ -86,10 +86,7 @@ async function statesOf(cluster: Cluster): Promise<NonNullable<RecoveryValue['st
 
 const statusTimeoutMs = 2000;
 
-/**
- * The links between nodes that let no message through, such as `n1→n2`. Empty if all nodes run on a single machine, because they have no network
- * that could fail.
- */
+/** The links between nodes that drop all messages, such as `n1→n2`. Empty if all nodes run on one machine, where there is no network to fail. */
 async function closedLinks(cluster: Cluster): Promise<readonly string[]> {
   if (cluster.hosts.length < 2) return [];
   const open = new Set((await cluster.partitions.probe()).map(({ from, to }) => `${from}→${to}`));
@@ -97,7 +94,7 @@ async function closedLinks(cluster: Cluster): Promise<readonly string[]> {
   return all.filter((link) => !open.has(link));
 }
 
-/** Throws `network-lost` if any link is closed. All faults are healed at this time, so the network itself must be broken. */
+/** Throws `network-lost` if any link is down. All faults have been healed by this point, so the network itself must be broken. */
 function requireNetwork(closed: readonly string[]): void {
   if (closed.length === 0) return;
   const links = [...new Set(closed)].join(', ');
@@ -106,7 +103,7 @@ function requireNetwork(closed: readonly string[]): void {
   });
 }
 
-/** Repeats an operation on a node until it succeeds or time is up. Resolves to the last completion. */
+/** Retries an operation on a node until it succeeds or the deadline passes. Resolves to the last completion. */
 async function untilSucceeds(
   { clock }: Cluster,
   workload: WorkloadRun,
@@ -127,8 +124,8 @@ function errorInWords({ error }: Completion): string {
 }
 
 /**
- * Checks before the first fault that every node completes an operation. Otherwise the client or the configuration is wrong, and faults
- * would prove nothing. Rejects with `no-operation-succeeds`.
+ * Checks that every node can complete an operation before the first fault is injected. If a node cannot, the client or the configuration is wrong,
+ * and injecting faults would prove nothing. In that case, rejects with `no-operation-succeeds`.
  */
 export async function requireWorkingClients(
   cluster: Cluster,

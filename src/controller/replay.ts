@@ -15,11 +15,13 @@ export interface Original {
   readonly test: TestRecord;
   readonly results: Results;
   readonly historySha256: string;
-  /** The faults of the run with their targets and times. */
+  /** The run's faults, with their targets and times. */
   readonly plan: readonly PlannedFault[];
 }
 
-/** Reads a stored run for a replay. Throws a UsageError if the folder has no run with a history, or if the history was changed. */
+/**
+ * Reads a stored run for replay. Throws a UsageError if the folder does not contain a run, or if the run's history is missing or has been modified.
+ */
 export function readOriginal(folder: string): Original {
   const test = readCheckedTest(folder);
   const path = join(folder, runFiles.history);
@@ -44,25 +46,25 @@ function readCheckedTest(folder: string): TestRecord {
 }
 
 function remedyWithoutHistory({ command, options }: TestRecord): string {
-  // The command of a replay in Docker cannot repeat the run, because only the lost history contained the faults.
+  // If the run was itself a Docker replay, its command cannot repeat it, because the faults were recorded only in the lost history.
   const isLost = options.backend !== 'sim' && command.startsWith('raft-chaos replay ');
   return isLost
     ? 'The run cannot be repeated, because only this file had its faults. Restore it.'
     : `Make the run again by its command: ${command}`;
 }
 
-/** A simulated run that should be repeated. Its options determine everything, so its history may be missing. */
+/** A simulated run to replay. The options fully determine the run, so the history is not required. */
 export interface SimulatedOriginal {
   readonly test: TestRecord;
-  /** The results of the run. Null if its history was lost before the run was judged. */
+  /** The run's results. Null if the history was lost before the run was judged. */
   readonly results: Results | null;
   /** The hash of the original history. Null if unknown. */
   readonly historySha256: string | null;
-  /** The error that makes the history unreadable. Null if the history can be read. */
+  /** The error from reading the history, or null if the history is readable. */
   readonly damage: UsageError | null;
 }
 
-/** Reads a simulated run for a replay. Null for a run in Docker. Throws a UsageError if `test.json` is missing or malformed. */
+/** Reads a simulated run for replay. Returns null for a Docker run. Throws a UsageError if `test.json` is missing or malformed. */
 export function readSimulated(folder: string): SimulatedOriginal | null {
   const test = readCheckedTest(folder);
   if (test.options.backend !== 'sim') return null;
@@ -74,7 +76,10 @@ export function readSimulated(folder: string): SimulatedOriginal | null {
   }
 }
 
-/** Whether a replay had the same result: the same main failure for an invalid run, otherwise the same verdict. */
+/**
+ * Whether a replay reproduced the original run. For an invalid run, the replay must show the original's main failure. For any other run, the verdicts
+ * must match.
+ */
 export function isReproduced(original: Results, replayed: Results): boolean {
   const failure = failureOf(original);
   if (original.valid !== false || failure === null) return replayed.valid === original.valid;
@@ -84,7 +89,7 @@ export function isReproduced(original: Results, replayed: Results): boolean {
 export interface Reproduction {
   readonly times: number;
   readonly reproduced: number;
-  /** The share of replays with the same result. Null if there were none. */
+  /** The fraction of replays that reproduced the original result. Null if there were no replays. */
   readonly rate: number | null;
   readonly interval: readonly [low: number, high: number] | null;
 }
@@ -97,7 +102,7 @@ export function reproductionOf(original: Results, replayed: readonly Results[]):
   return { times, reproduced, rate: reproduced / times, interval: rateInterval(reproduced, times) };
 }
 
-/** The number of the first line in which two histories differ, starting at 1. */
+/** The one-based number of the first line at which two histories differ. */
 export function firstDifference(originalFolder: string, { folder }: StoredRun): number {
   const [original, replayed] = [originalFolder, folder].map((each) =>
     readFileSync(join(each, runFiles.history), 'utf8').split('\n'),
@@ -106,7 +111,7 @@ export function firstDifference(originalFolder: string, { folder }: StoredRun): 
   return at < 0 ? (original?.length ?? 0) : at + 1;
 }
 
-/** Wilson's 95 % confidence interval for a success rate. It is also accurate for few trials and for rates near 0 and 1. */
+/** The 95% Wilson score interval for a success rate. It remains accurate for small samples and for rates near 0 or 1. */
 export function rateInterval(successes: number, trials: number): readonly [low: number, high: number] {
   const z = 1.96;
   const rate = successes / trials;

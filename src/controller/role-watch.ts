@@ -8,8 +8,8 @@ const periodMs = 500;
 const statusTimeoutMs = 1000;
 
 /**
- * Asks each node twice per second whether it is the leader, and records changes as operations `node-role`, which the report shows. Not needed
- * for simulated nodes that write traces. Returns a function that stops the questions.
+ * Polls each node twice per second to see whether it is the leader. Role changes are recorded as `node-role` operations for the report. Simulated
+ * nodes that write traces do not need this. Returns a function that stops the polling.
  */
 export function watchRoles(cluster: Cluster, record: RecordOperation): () => Promise<void> {
   const sleeper = cancellableSleep(cluster.clock);

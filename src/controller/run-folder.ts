@@ -24,7 +24,7 @@ import { commandOf } from './run-command.ts';
 import type { NoReturn } from './shrink/no-return.ts';
 import { requireRunOptions } from './stored-options.ts';
 
-/** The files in `runs/<test>/<time>/`. They are written during the run, so that it can be judged even if the controller crashes. */
+/** The files in `runs/<test>/<time>/`. They are written as the run progresses, so the run can be judged even if the controller crashes. */
 export const runFiles = {
   test: 'test.json',
   history: 'history.jsonl',
@@ -35,46 +35,45 @@ export const runFiles = {
   nodes: 'nodes',
 } as const;
 
-/** The content of `test.json`: the options and the environment of a run. */
+/** The contents of `test.json`: a run's options and environment. */
 export interface TestRecord {
   readonly name: string;
   readonly runId: string;
   readonly startedAt: string;
-  /** The command that repeats the run, with its seed. */
+  /** The command that repeats the run, including the seed. */
   readonly command: string;
   readonly options: RunOptions;
   readonly versions: Readonly<Record<string, string>>;
   /** Facts that the backend reports, such as versions, image digests and addresses. */
   readonly cluster: Readonly<Record<string, unknown>>;
-  /** For each node, the number of nanoseconds to add to a time in its trace to get the time in the run's history. */
+  /** Each node's trace offset, in nanoseconds. Adding it to a trace timestamp gives the corresponding time in the run's history. */
   readonly traceOffsetsNs: Readonly<Record<string, number>>;
-  /** The time from which the failure of the run was inevitable. Only known for some shrunk runs. */
+  /** The point after which the run's failure was inevitable. Known only for some shrunk runs. */
   readonly noReturn?: NoReturn;
-  /** Facts about the end of the run. Absent if the controller died before. */
+  /** How the run ended. Absent if the controller died before the run finished. */
   readonly ending?: RunEnding;
 }
 
 interface RunEnding {
   /** The hash of `history.jsonl`. Two simulated runs with the same hash are identical. */
   readonly historySha256: string;
-  /** Whether the user stopped the run early. A replay is not stopped, so it may differ from such a run. */
+  /** Whether the user stopped the run early. A replay runs to completion, so it may differ from an interrupted run. */
   readonly interrupted: boolean;
 }
 
-/** Creates the folder for a new run. Throws a ChaosError if that fails. */
+/** Creates the folder for a new run. Throws a ChaosError on failure. */
 export function createRunFolder(runsDirectory: string, testName: string, startedAt: Date): string {
   const time = startedAt.toISOString().replaceAll(/[-:]/g, '');
   for (let attempt = 1; ; attempt++) {
     const folder = resolve(runsDirectory, testName, attempt === 1 ? time : `${time}-${attempt}`);
     makeDirectories(dirname(folder));
-    // `namesIn` throws if the folder of the test is a symbolic link. The link could lead anywhere, because the directory may come from a
-    // stranger.
+    // `namesIn` throws if the test's folder is a symbolic link. The runs directory may come from an untrusted source, so a link could point anywhere.
     namesIn(runsDirectory, testName);
     try {
       mkdirSync(folder);
     } catch (error) {
-      // Another run may have created this folder in the same millisecond, or removed the folder of the test because it was empty. The next
-      // attempt uses another name.
+      // Another run may have created this folder in the same millisecond, or removed the test's folder because it was empty. Retry with a different
+      // name.
       if (['EEXIST', 'ENOENT'].includes((error as NodeJS.ErrnoException).code ?? '') && attempt < 100) continue;
       throw writeError(error, folder);
     }
@@ -83,8 +82,7 @@ export function createRunFolder(runsDirectory: string, testName: string, started
 }
 
 /**
- * Creates a directory and all missing ones above it. Node's recursive `mkdir` is not used, because it never returns if the system answers
- * ENOENT, as it does below /proc.
+ * Creates a directory and any missing parents. Avoids Node's recursive `mkdir`, which hangs if the OS keeps returning ENOENT, as it does under /proc.
  */
 export function makeDirectories(path: string, flag = '--runs-dir'): void {
   const missing: string[] = [];
@@ -93,7 +91,7 @@ export function makeDirectories(path: string, flag = '--runs-dir'): void {
     try {
       mkdirSync(directory);
     } catch (error) {
-      // Another run may have created the directory at the same time.
+      // Another run may have created the directory concurrently.
       const isThere = (error as NodeJS.ErrnoException).code === 'EEXIST';
       if (isThere && statSync(directory, { throwIfNoEntry: false })?.isDirectory()) continue;
       throw writeError(error, directory, flag);
@@ -101,7 +99,7 @@ export function makeDirectories(path: string, flag = '--runs-dir'): void {
   }
 }
 
-/** Makes the link `latest` point to this run. Throws `latest-taken` if there is something other than a link. */
+/** Points the `latest` symlink at this run. Throws `latest-taken` if `latest` exists and is not a symlink. */
 export function pointLatest(runsDirectory: string, folder: string): void {
   const latest = join(runsDirectory, 'latest');
   const fresh = `${latest}.${randomUUID()}`;
@@ -129,22 +127,22 @@ function latestTaken(latest: string): ChaosError {
   );
 }
 
-/** Removes the folder of a run that ended before its nodes started. It only contains the options. */
+/** Removes a run's folder if it contains only the options, which means that the run ended before its nodes started. */
 export function discardIfEmpty(folder: string): boolean {
-  // The folder of the run may already have been removed by another process.
+  // Another process may already have removed the run's folder.
   if (!existsSync(folder)) return true;
   if (readdirSync(folder).some((name) => name !== runFiles.test)) return false;
   rmSync(folder, { recursive: true });
   try {
-    // `rmdirSync` removes the folder of the test, but fails if the test has other runs.
+    // Remove the test's folder too. `rmdirSync` fails if the folder contains other runs.
     rmdirSync(dirname(folder));
   } catch {
-    // The test has other runs, so its folder stays.
+    // The test has other runs, so keep its folder.
   }
   return true;
 }
 
-/** Replaces a file atomically, so that readers never see an incomplete one. */
+/** Replaces a file atomically, so readers never see a partial write. */
 export function writeRunFile(folder: string, name: string, content: string): void {
   const path = join(folder, name);
   try {
@@ -159,8 +157,8 @@ export function writeRunJson(folder: string, name: string, document: TestRecord 
 }
 
 /**
- * Reads `test.json`. The command is created again from the options, because the file may come from a stranger and people copy commands.
- * Throws a UsageError if the folder has no valid run.
+ * Reads `test.json`. The command is rebuilt from the options, because the file may be untrusted and people copy and paste commands. Throws a
+ * UsageError if the folder does not contain a valid run.
  */
 export function readTestRecord(folder: string): TestRecord {
   const record = readRunJson(folder, runFiles.test);
@@ -173,8 +171,8 @@ export function readTestRecord(folder: string): TestRecord {
 }
 
 /**
- * The command that repeats a stored run. For a replay or a run with a script, it names the folder of the run, because the faults are not among
- * the options.
+ * The command that repeats a stored run. For a replay or a scripted run, the command refers to the run's folder, because the faults cannot be given
+ * as command-line options.
  */
 function commandOfStored({ command, options }: TestRecord, folder: string): string {
   try {
@@ -193,7 +191,7 @@ export function replayCommandOf(folder: string, { foreign }: RunOptions): string
   return `raft-chaos replay ${shellWord(folder)}${system}`;
 }
 
-/** Reads the results. Null if the run was not judged. Throws a UsageError if the file is damaged. */
+/** Reads a run's results. Returns null if the run has not been judged. Throws a UsageError if the file is corrupt. */
 export function readResults(folder: string): Results | null {
   if (fileIn(folder, runFiles.results) === null) return null;
   const results = readRunJson(folder, runFiles.results);
@@ -205,7 +203,10 @@ export function readResults(folder: string): Results | null {
   });
 }
 
-/** The maximum size of a JSON file, in bytes. It is much larger than any file of a run, but the text must fit into memory several times. */
+/**
+ * The maximum size of a JSON file, in bytes. This is far more than any run produces. A limit is needed because several copies of the text must fit in
+ * memory.
+ */
 const mostJsonBytes = 1 << 28;
 
 function readRunJson(folder: string, name: string): unknown {
@@ -229,7 +230,7 @@ function readRunJson(folder: string, name: string): unknown {
   }
 }
 
-/** Reads the history of a stored run. Empty if the run ended before its history began. */
+/** Reads a stored run's history. The history is empty if the run ended before recording began. */
 export function readRunHistory(folder: string): ReadFile {
   const path = join(folder, runFiles.history);
   if (fileIn(folder, runFiles.history) !== null) return readHistory(path, 'jsonl');

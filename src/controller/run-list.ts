@@ -8,12 +8,12 @@ import { readResults, readTestRecord, runFiles, type TestRecord } from './run-fo
 /** The number of directory levels in `runs/<test>/<time>`. */
 export const levelsOfRuns = 2;
 /**
- * The maximum number of directory levels below `nights`. A run is in `<id>/runs/<test>/<time>`, or one level deeper if the results of several
- * machines were merged.
+ * The maximum directory depth under `nights`. Runs are stored in `<id>/runs/<test>/<time>`, or one level deeper if results from several machines were
+ * merged.
  */
 const levelsOfNights = 5;
 
-/** Finds the folders of runs below a directory, at most `levels` deep. Returns relative paths with `/`, newest last. */
+/** Finds the run folders under a directory, searching at most `levels` deep. Returns relative, slash-separated paths, newest last. */
 export function findRuns(
   directory: string,
   levels: number,
@@ -36,23 +36,23 @@ export interface ListedRun {
   /** A unique path, such as `runs/raft-register-kill/20261218T230102.123Z`. */
   readonly path: string;
   readonly folder: string;
-  /** The content of `test.json`. Null if it cannot be read. */
+  /** The contents of `test.json`, or null if the file cannot be read. */
   readonly test: TestRecord | null;
   /** The verdict. Null if the run has not been judged. */
   readonly valid: Validity | null;
-  /** The summary of the results, or the reason why there are none. */
+  /** A summary of the results, or the reason they are missing. */
   readonly summary: string;
   readonly hasReport: boolean;
 }
 
 interface KnownRun extends ListedRun {
-  /** The start time, in the format of folder names. */
+  /** The start time, in the format used for folder names. */
   readonly began: string;
-  /** The times at which the run's files were last changed, as a text. The run is read again when this text changes. */
+  /** The modification times of the run's files, joined into a string. The run is reread whenever this string changes. */
   readonly stamp: string;
 }
 
-/** The runs of a project. Known runs are kept in memory, so that updating the list is cheap. */
+/** A project's runs. Runs are cached in memory, so refreshing the list is cheap. */
 export class RunList {
   /** A version number that increases whenever the list changes. */
   revision = 0;
@@ -66,7 +66,7 @@ export class RunList {
     ];
   }
 
-  /** Updates the list and returns it, newest run first. Runs that have a verdict and a report are only read again if `again` is true. */
+  /** Refreshes the list and returns it, newest run first. Runs that already have a verdict and a report are reread only if `again` is true. */
   look(again: boolean): readonly ListedRun[] {
     const runs = this.#places.flatMap(({ name, directory, levels }) => {
       const isRun = (path: string): boolean =>
@@ -81,7 +81,7 @@ export class RunList {
     return runs.sort((a, b) => (a.began < b.began ? 1 : -1));
   }
 
-  /** Finds a run by its path. Null if it was not there at the last update. */
+  /** Looks up a run by path. Returns null if the run was not present at the last refresh. */
   find(path: string): ListedRun | null {
     return this.#runs.get(path) ?? null;
   }
@@ -99,8 +99,8 @@ export class RunList {
 }
 
 /**
- * The verdict and the summary of the run in a folder. The verdict is null if the run was not judged or its results are damaged, so that one
- * bad folder does not hide other runs.
+ * The verdict and summary of the run in `folder`. The verdict is null if the run has not been judged or its results are corrupt. Errors are not
+ * thrown, so one bad folder cannot hide the other runs.
  */
 export function verdictIn(folder: string): Pick<ListedRun, 'valid' | 'summary'> {
   try {
@@ -119,7 +119,7 @@ function testIn(folder: string): TestRecord | null {
   }
 }
 
-/** The time at which a run's file was last changed. Null if it does not exist. */
+/** The modification time of one of a run's files, or null if the file does not exist. */
 export function changedMs(folder: string, name: string): number | null {
   try {
     return lstatSync(join(folder, name), { throwIfNoEntry: false })?.mtimeMs ?? null;

@@ -6,7 +6,7 @@ export interface OperationCounts {
   readonly info: number;
 }
 
-/** Counts the outcomes of operations and keeps a list of active faults, while a run is in progress. */
+/** Tracks operation outcomes and active faults while a run is in progress. */
 export class RunTally {
   readonly #counts = { ok: 0, fail: 0, info: 0 };
   readonly #faults = new Map<string, string>();

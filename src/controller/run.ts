@@ -27,12 +27,12 @@ import { watchRoles } from './role-watch.ts';
 import { wholeEnding } from './script.ts';
 
 export interface RunContext extends FaultContext {
-  /** The random numbers for clients and nemeses. By default they are derived from the seed in the options. */
+  /** The random number generator for clients and nemeses. By default it is seeded from the options. */
   readonly random?: SeekableRandom;
-  /** Requests an early end. The run then heals all faults, makes its final reads and returns. */
+  /** Signals that the run should stop early. An interrupted run heals all faults, performs its final reads and returns. */
   readonly interrupt: Interrupt;
   readonly enter: (phase: Phase) => void;
-  /** Called when the cluster has started and the history begins. */
+  /** Called once the cluster is up and history recording begins. */
   readonly begun: (start: RunStart) => void;
   /** Called whenever a client asks the workload for its next operation. */
   readonly operationAsked?: OperationAsked;
@@ -40,8 +40,8 @@ export interface RunContext extends FaultContext {
 
 interface TriedContext extends RunContext {
   /**
-   * The test of the failover time that a user's system promises. It decides how long the first fault lasts. Undefined if the system promises
-   * none, and for the Raft node of this package.
+   * Tests the failover time promised by a user's system, and determines how long the first fault lasts. Undefined for the built-in Raft node and for
+   * systems that promise no failover time.
    */
   readonly trial: FailoverTrial | undefined;
 }
@@ -60,8 +60,8 @@ export interface RunStart extends ClockReadings {
 }
 
 /**
- * Performs a run, from starting the cluster to the final reads. The caller then stops the cluster and judges the history. Rejects if the
- * cluster cannot be started, hurt or healed, which is a failure of the harness and not of the system.
+ * Executes a run, from cluster startup through the final reads. The caller is responsible for stopping the cluster and judging the history. Rejects
+ * if the cluster cannot be started or a fault cannot be injected or healed. Such errors are failures of the harness, not of the system under test.
  */
 export async function executeRun(given: RunContext): Promise<void> {
   requireInjectable(given);
@@ -120,7 +120,7 @@ export async function executeRun(given: RunContext): Promise<void> {
   try {
     if (cluster.system.status !== undefined) {
       const isLeaderless = await hasNoLeader(cluster, machine, options.recoveryTimeoutMs, interrupt);
-      // A run without a leader goes on if nodes have already crashed or broken a rule, so that its verdict reports that.
+      // If a node has already crashed or violated a rule, continue without a leader so that the verdict reports the problem.
       if (isLeaderless && early.length === 0) throw await noLeader(cluster);
     }
     if (interrupt.requested) return;
@@ -149,7 +149,7 @@ export async function executeRun(given: RunContext): Promise<void> {
   }
 }
 
-/** Starts the cluster. An interruption rejects at once, since there is nothing to heal or to judge yet. */
+/** Starts the cluster. Rejects immediately if interrupted, since there is nothing to heal or judge yet. */
 function startUnlessStopped({ cluster, interrupt }: RunContext, late: readonly string[]): Promise<ClusterFacts> {
   return cluster.clock.promise((resolve, reject) => {
     const forget = interrupt.onRequest(() => reject(stopped('before the cluster was up')));
@@ -166,7 +166,7 @@ function openClient(
 ): Client {
   const { clock, plan, system } = cluster;
   const open = present(openerOf(workload, system), 'a run has a workload that its system takes');
-  // Responses of real nodes may take twice as long as the time limit of an operation, because the machine may be busy.
+  // Allow real nodes twice the operation timeout to respond, because the machine may be busy.
   const tested = new TestedNode(node, cluster, cluster.machine === null ? timeoutMs : 2 * timeoutMs);
   return typedClient(workload, {
     ...{ clock, node, timeoutMs, lostMs },
@@ -211,13 +211,13 @@ async function recoverAndRead(
   workload: WorkloadRun,
   machine: MachineWatch,
 ): Promise<void> {
-  // `stop` prevents new operations of the load. Pending operations may still end, but do not count for the recovery.
+  // `stop` keeps the clients from generating more load. Pending operations may still complete, but they do not count toward recovery.
   enter('recovering');
   const ended = clients.stop();
   const perform = clients.perform.bind(clients);
   const { recoveryTimeoutMs: timeoutMs, script } = options;
   const ending = script?.ending ?? wholeEnding;
-  // Nodes that did not recover get no final reads, because these would only time out.
+  // Skip the final reads on nodes that did not recover, since they would just time out.
   let nodes = servingNodes(cluster);
   if (ending.kind !== 'reads') {
     nodes = await awaitRecovery(cluster, workload, perform, record, {
@@ -226,8 +226,8 @@ async function recoverAndRead(
       restoresMembership: cluster.system.administration?.changeMembers !== undefined,
     });
   }
-  // The connections of the nodes are recorded now. Every node has just served a client, so it has opened all that it needs. The connections of our
-  // own nodes are always the same.
+  // Record the nodes' connections now. Every node has just served a client, so it has opened all the connections it needs. Built-in nodes are skipped
+  // because their connections never vary.
   if (options.foreign !== null) {
     record({ type: 'invoke', process: 'nemesis', f: connectionsSeen });
     const value = await cluster.connections().catch(() => []);
@@ -245,7 +245,7 @@ async function recoverAndRead(
   await finishWorkload(withFinalReads(workload, only), serving, perform, machine.deadline(timeoutMs));
 }
 
-/** Returns the workload with only those final reads whose indexes are in `only`. Null keeps all final reads. */
+/** Restricts the workload's final reads to the indexes listed in `only`. If `only` is null, all final reads are kept. */
 function withFinalReads(workload: WorkloadRun, only: readonly number[] | null): WorkloadRun {
   if (only === null) return workload;
   return {
@@ -255,8 +255,8 @@ function withFinalReads(workload: WorkloadRun, only: readonly number[] | null): 
 }
 
 /**
- * Waits until the time limit is reached and all faults are healed. Ends early if the run is interrupted, or if a nemesis or the workload fails.
- * With `isCutOff` it ends at the time limit, even if faults are still active.
+ * Waits until the time limit is reached and all faults are healed. Stops waiting early if the run is interrupted, or if a nemesis or the workload
+ * fails. If `isCutOff` is set, stops at the time limit even if faults are still active.
  */
 function mainPhase(
   clock: Clock,
@@ -276,7 +276,8 @@ function mainPhase(
       forget();
       settle();
     };
-    // The timer itself ends the phase if all faults are already healed. Virtual time would go on while another promise is settled.
+    // If all faults are already healed, the timer callback ends the phase directly. Waiting for another promise to settle would let virtual time
+    // advance.
     let [isTimeUp, areFaultsOver] = [false, isCutOff];
     const endIfOver = (): void => {
       if (isTimeUp && areFaultsOver) end(resolve);

@@ -1,7 +1,7 @@
 import type { RandomPlace } from '../base/random.ts';
 import type { PlannedFault } from '../nemesis/plan.ts';
 
-/** The fixed faults and operations of a simulated run, and the way in which it ends. Removing an operation does not change the others. */
+/** A fixed list of faults and operations for a simulated run, plus how the run ends. Removing one operation does not affect the others. */
 export interface Script {
   readonly faults: readonly PlannedFault[];
   readonly operations: readonly ScriptedOperation[];
@@ -9,11 +9,11 @@ export interface Script {
 }
 
 /**
- * An operation of a script. The script stores the random numbers from which the workload chooses the operation, not the operation itself. So it
- * still makes sense when earlier operations are removed: it writes a new value, or releases the lock that is held.
+ * An operation in a script. Instead of the operation itself, the script stores the random state that the workload uses to choose it. This keeps the
+ * operation meaningful when earlier ones are removed: for example, it still writes a fresh value, or releases whichever lock is held.
  */
 export interface ScriptedOperation {
-  /** The time of the operation, in nanoseconds since the start of the load. */
+  /** When the operation is invoked, in nanoseconds since the load started. */
   readonly atNs: number;
   readonly client: number;
   readonly node: string;
@@ -22,11 +22,11 @@ export interface ScriptedOperation {
 }
 
 /**
- * The way in which a run ends.
- * - `cut-off`: at its time limit, with faults that are still active.
- * - `recovery`: after healing all faults, when every node has served a client.
- * - `reads`: after healing all faults and the final reads. `only` lists the indexes of the reads to make. Null means all reads.
- * - `whole`: after the recovery and the final reads, like every run without a script.
+ * How a run ends.
+ * - `cut-off`: at the time limit, without healing active faults.
+ * - `recovery`: once all faults are healed and every node has served a client.
+ * - `reads`: once all faults are healed and the final reads are done. `only` lists the indexes of the reads to perform, or is null for all of them.
+ * - `whole`: after recovery and the final reads, like any unscripted run.
  */
 export type Ending =
   | { readonly kind: 'cut-off' | 'recovery' | 'whole' }

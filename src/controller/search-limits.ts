@@ -2,14 +2,14 @@ import { freemem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
 import type { Budget } from '../checker/budget.ts';
 
-/** The time and memory that the search of a checker may use. Without a memory limit, it may use three quarters of the free memory. */
+/** Time and memory limits for a checker's search. The memory limit defaults to three quarters of free memory. */
 export interface ResourceLimits {
   readonly memoryBytes?: number;
   readonly timeMs?: number;
 }
 
 export function budgetOf({ memoryBytes, timeMs }: ResourceLimits): Budget {
-  // The time limit begins with the first check, so that the time for reading the history does not count.
+  // The clock starts at the first deadline check, so time spent reading the history does not count.
   let deadlineMs: number | null = null;
   return {
     ...(timeMs === undefined
@@ -26,7 +26,7 @@ export function budgetOf({ memoryBytes, timeMs }: ResourceLimits): Budget {
   };
 }
 
-/** The free memory of the machine, or of the current container if that has less. */
+/** The free memory on the machine or in the current container, whichever is less. */
 function freeMemoryBytes(): number {
   const limitBytes = process.constrainedMemory();
   const free = freemem();

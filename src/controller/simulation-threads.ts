@@ -3,12 +3,14 @@ import { Tinypool } from 'tinypool';
 import { asChaosError, ChaosError } from '../base/errors.ts';
 import { patientTimeout } from '../base/real/patience.ts';
 
-/** Threads for simulated runs. If a run exhausts its memory or never ends, only that run fails. */
+/** A thread pool for simulated runs. If a run hangs or exhausts its memory, only that run fails. */
 export class SimulationThreads<Task extends object, Result> {
   readonly count: number;
   readonly #pool: Tinypool;
 
-  /** `worker` is the address of the module that each thread runs. Its default export makes one run. `most` is the maximum number of threads. */
+  /**
+   * `worker` is the URL of the module that each thread loads. The module's default export executes one run. `most` is the maximum number of threads.
+   */
   constructor(worker: URL, most = Number.POSITIVE_INFINITY) {
     this.count = Math.min(most, availableParallelism());
     this.#pool = new Tinypool({
@@ -16,12 +18,12 @@ export class SimulationThreads<Task extends object, Result> {
       minThreads: this.count,
       maxThreads: this.count,
       isolateWorkers: false,
-      // Simulations create many short-lived objects. More space for them means less work for the garbage collector.
+      // Simulations allocate many short-lived objects. A larger young generation reduces garbage collection overhead.
       resourceLimits: { maxYoungGenerationSizeMb: 64 },
     });
   }
 
-  /** Makes a run. `timeLimitMs` is its simulated duration. Rejects if the thread dies or takes too long. */
+  /** Executes a run with a simulated duration of `timeLimitMs`. Rejects if the thread dies or takes too long. */
   async run(task: Task, timeLimitMs: number, limitMs = longestRunMs(timeLimitMs)): Promise<Result> {
     const tooLong = new AbortController();
     const forgetLimit = patientTimeout(limitMs, () => tooLong.abort());
@@ -40,7 +42,7 @@ export class SimulationThreads<Task extends object, Result> {
   }
 }
 
-/** The longest real time for a run, which normally takes a fraction of the simulated time. On a busy machine it is extended. */
+/** The wall-clock timeout for a run. Runs normally take a fraction of their simulated duration. The timeout is extended on a busy machine. */
 function longestRunMs(timeLimitMs: number): number {
   return 120_000 + 10 * timeLimitMs;
 }

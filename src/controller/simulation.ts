@@ -16,7 +16,7 @@ import type { RunOptions } from './options.ts';
 import { testedSystem } from './own-system.ts';
 import { executeRun } from './run.ts';
 
-/** Creates the simulated cluster for a run. `system` is the definition from a user's module. It is absent for the Raft node of this package. */
+/** Creates the simulated cluster for a run. `system` is the definition from the user's module, and is omitted for the built-in Raft node. */
 export function createSimulation(
   options: RunOptions,
   { system, ...more }: Pick<SimOptions, 'traced' | 'random'> & { readonly system?: SystemDefinition | undefined },
@@ -45,13 +45,13 @@ function uniform([lowUs, highUs]: Range): Delays {
   return { kind: 'uniform', minNs: lowUs * 1000, maxNs: highUs * 1000 };
 }
 
-/** An estimate of a run's processor time. One simulated second of three idle nodes costs 1. */
+/** Estimates a run's CPU cost. One unit is the cost of simulating three idle nodes for one second. */
 export function simulationCost({ nodes, timeLimitMs, rate, script }: RunOptions): number {
   const operations = script?.operations.length ?? (rate * timeLimitMs) / 1000;
   return (1 + timeLimitMs / 1000 + operations / 30) * (nodes.length / 3);
 }
 
-/** The history and the statistics of a simulated run that writes no files. */
+/** The history and statistics of a simulated run that writes no files. */
 export interface Happened {
   readonly operations: readonly Operation[];
   /** The hash that `history.jsonl` would have. Runs with the same hash are identical. */
@@ -66,30 +66,30 @@ export interface SimulatedRun extends Happened {
 }
 
 export interface SimulationExtras {
-  /** The definition of the system under test. Absent for the Raft node of this package. */
+  /** The definition of the system under test. Absent for the built-in Raft node. */
   readonly system?: SystemDefinition | undefined;
-  /** The faults to inject, if they are fixed in advance. Otherwise the nemeses choose them. */
+  /** A fixed list of faults to inject. If absent, the nemeses choose the faults. */
   readonly plan?: readonly PlannedFault[];
   readonly prepare?: (cluster: SimCluster) => void;
   /** Called whenever a client asks the workload for its next operation. */
   readonly operationAsked?: OperationAsked;
-  /** Gives the run other random numbers from a certain time on, so that it continues in another way than before. */
+  /** Reseeds the run at a given time, so that it diverges from the original from that point on. */
   readonly renewal?: Renewal;
 }
 
 export interface Renewal {
   readonly atMs: number;
-  /** The number of the continuation. Each number stands for other random numbers. */
+  /** Identifies the continuation. Each value selects a different random sequence. */
   readonly future: number;
 }
 
-/** Makes a simulated run and judges it. Rejects if the harness failed, or if the nodes elected no leader at the start. */
+/** Simulates a run and judges it. Rejects if the harness fails or the nodes do not elect an initial leader. */
 export async function simulateRun(options: RunOptions, extras?: SimulationExtras): Promise<SimulatedRun> {
   const happened = await simulateUnjudged(options, extras);
   return { ...happened, results: judgeRun(options, happened.operations) };
 }
 
-/** Makes a simulated run without judging it. */
+/** Simulates a run without judging it. */
 export async function simulateUnjudged(
   options: RunOptions,
   { system, plan, prepare, operationAsked, renewal }: SimulationExtras = {},
@@ -128,9 +128,9 @@ export async function simulateUnjudged(
       reachedStates: cluster.reachedStates(),
     };
   } finally {
-    // Operations of a failed run may still end while its nodes stop. They are not recorded any more.
+    // If the run failed, operations may still complete while the nodes shut down. Do not record them.
     writer = null;
-    // Simulated programs hold memory until their nodes are stopped.
+    // Simulated programs hold on to memory until their nodes are stopped.
     await cluster.stop();
   }
 }

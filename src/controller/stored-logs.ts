@@ -6,7 +6,7 @@ import { runFiles } from './run-folder.ts';
 
 const logFiles: readonly string[] = ['stdout.log', 'stderr.log'];
 
-/** The output of the nodes in a stored run. The files are only read when the lines are requested. */
+/** The nodes' output from a stored run. The files are read lazily as the lines are consumed. */
 export function readNodeLogs(folder: string): NodeLog[] {
   return namesIn(folder, runFiles.nodes).flatMap((node) =>
     logFiles.flatMap((source) => {

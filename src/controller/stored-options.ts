@@ -4,15 +4,15 @@ import { areLimits, mostPaddingBytes } from '../node/options.ts';
 import { assertSound, highestRate, mostNodes, type RunOptions } from './options.ts';
 import { ownSystem } from './own-system.ts';
 
-/** Checks that a run can be made with stored options, whose types were checked before. Throws a UsageError. */
+/** Checks that stored options describe a valid run, and throws a UsageError if not. The options' types must already have been validated. */
 export function requireRunOptions(stored: RunOptions, path: string): RunOptions {
-  // Runs of earlier versions have no `application` and `paddingBytes`, so they get these values.
+  // Runs stored by earlier versions lack `application` and `paddingBytes`, so fill in defaults.
   const options: RunOptions = { ...{ application: 'memory', paddingBytes: 0 }, ...stored };
   const { backend, system, foreign, nodes, rate, seed, bug, timing, limits, world, script } = options;
   const isOwn = foreign === null;
   const sound: Readonly<Record<string, boolean>> = {
     system: !isOwn || system === ownSystem.name,
-    // The names of the nodes become parts of paths, so only the names that this program generates are allowed.
+    // Node names are used in file paths, so allow only the names that this program generates.
     nodes: nodes.length > 0 && nodes.length <= mostNodes && nodes.join() === nodeNames(nodes.length).join(),
     rate: rate <= highestRate,
     seed: seed <= 0xffffffff,

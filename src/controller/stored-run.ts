@@ -37,22 +37,22 @@ import { versions } from './versions.ts';
 
 export interface StoredRunRequest {
   readonly options: RunOptions;
-  /** The definition of the system under test. Absent for the Raft node of this package. */
+  /** The definition of the system under test. Absent for the built-in Raft node. */
   readonly system?: SystemDefinition | undefined;
-  /** The faults to inject, if they are fixed in advance. Otherwise the nemeses choose them. */
+  /** A fixed list of faults to inject. If absent, the nemeses choose the faults. */
   readonly plan?: readonly PlannedFault[];
-  /** The time from which the failure of the run was inevitable, if earlier runs have determined it. */
+  /** The point after which the run's failure was inevitable, if known from earlier runs. */
   readonly noReturn?: NoReturn;
   readonly command: string;
-  /** Whether the run repeats an earlier one. The link `latest` then stays where it is. */
+  /** Whether the run replays an earlier one. A replay does not update the `latest` symlink. */
   readonly isReplay?: boolean;
   readonly runsDirectory: string;
   readonly interrupt: Interrupt;
-  /** Whether the nodes of a run that is not valid should keep running, if the backend supports that. */
+  /** Whether to leave the nodes running if the verdict is anything other than valid. Requires backend support. */
   readonly keepCluster?: boolean;
-  /** Receives progress messages about slow steps, one line each. */
+  /** Receives one-line progress messages about slow steps. */
   readonly say: (line: string) => void;
-  /** Called at each new phase and every second. */
+  /** Called at the start of each phase and once per second. */
   readonly progress: (progress: RunProgress) => void;
 }
 
@@ -61,28 +61,28 @@ export interface RunProgress {
   readonly detail: string;
   readonly elapsedMs: number;
   readonly counts: OperationCounts;
-  /** Descriptions of the active faults for the user. Empty if there are none. */
+  /** A human-readable description of the active faults. Empty if there are none. */
   readonly fault: string;
 }
 
 export interface StoredRun {
-  /** A failure of the harness, or the user's interruption. Null if the run was completed. */
+  /** The harness error or user interruption that stopped the run. Null if the run completed. */
   readonly failure: ChaosError | null;
   readonly folder: string;
-  /** The nodes that keep running. Empty if the cluster was removed. */
+  /** The nodes that were left running. Empty if the cluster was removed. */
   readonly detached: readonly DetachedNode[];
   readonly test: TestRecord;
   readonly results: Results;
   readonly operations: readonly Operation[];
-  /** The observer of the user's module. */
+  /** The observer supplied by the user's module. */
   readonly observer: SystemObserver | undefined;
   /** The hash of `history.jsonl`. Two simulated runs with the same hash are identical. */
   readonly historySha256: string;
 }
 
 /**
- * Makes a run and stores it in a new folder while it is in progress. The folder always remains. The cluster is removed unless it should
- * be kept. Rejects if the harness failed before there was anything to judge.
+ * Executes a run, writing it to a new folder as it progresses. The folder is kept if anything was recorded. The cluster is removed unless the request
+ * asks to keep it. Rejects if the harness fails before there is anything to judge.
  */
 export async function storedRun(request: StoredRunRequest): Promise<StoredRun> {
   const { options, interrupt } = request;
@@ -113,9 +113,9 @@ export async function storedRun(request: StoredRunRequest): Promise<StoredRun> {
   } catch (error) {
     failure = error;
   }
-  // The user gets the first error, because later ones are often consequences of it.
+  // Report the first error, because later errors are often consequences of it.
   const collectFailure = await collect(cluster, recorder, folder);
-  // A cluster that the user may want to keep is only removed once the verdict is known.
+  // If the user may want to keep the cluster, defer its removal until the verdict is known.
   const canKeep = request.keepCluster === true && recorder.operations !== null && !interrupt.forced;
   const stopFailure = canKeep ? null : await failureOf(cluster.stop());
   recorder.close();
@@ -123,7 +123,7 @@ export async function storedRun(request: StoredRunRequest): Promise<StoredRun> {
   const failed = first === null ? null : withFolder(asChaosError(first, 'the run failed'), folder);
   const { operations } = recorder;
   if (operations === null) throw failed ?? withFolder(stopped('before the cluster was up'), folder);
-  // The history is judged even after a failure of the harness, which must not hide a failure of the system.
+  // Judge the history even if the harness failed. A harness error must not mask a failure in the system under test.
   recorder.enter('judging');
   const judged = judgeRun(options, operations);
   const results = failed === null ? judged : withFailure(judged, failed);
@@ -141,13 +141,13 @@ export async function storedRun(request: StoredRunRequest): Promise<StoredRun> {
   return lateFailure === null ? run : failedSince(run, asChaosError(lateFailure, 'removing the cluster'));
 }
 
-/** Adds a failure to the results of a run that was already judged, and stores them again. */
+/** Adds a failure to the results of an already judged run and rewrites the results file. */
 export function failedSince(run: StoredRun, error: ChaosError): StoredRun {
   const results = withFailure(run.results, error);
   try {
     writeRunJson(run.folder, runFiles.results, results);
   } catch {
-    // Ignored, because the user already gets the first failure.
+    // Ignore this error, because the original failure is already being reported.
   }
   return { ...run, results, failure: run.failure ?? withFolder(error, run.folder) };
 }
@@ -176,15 +176,15 @@ async function failureOf(work: Promise<unknown>): Promise<unknown> {
   );
 }
 
-/** Collects the nodes' files, also after a failure. Resolves to the error if that fails, otherwise to null. */
+/** Collects the nodes' files, even after a failure. Resolves to null on success, or to the error otherwise. */
 async function collect(cluster: Cluster, recorder: Recorder, folder: string): Promise<unknown> {
   const logs = join(folder, runFiles.nodes);
   try {
     recorder.enter('collecting logs');
     await cluster.collect(logs);
-    // The output of simulated nodes is not searched for crashes, because the history already contains these.
+    // There is no need to scan simulated nodes' output for crashes, because the history already records them.
     if (cluster.backend === 'docker') recordLogs(recorder, folder, cluster.system);
-    // The traces of real nodes are checked after the run. Those of simulated nodes were already checked during the run.
+    // Traces from real nodes are checked after the run. Simulated nodes were already checked during the run.
     if (cluster.backend === 'docker')
       await recordBrokenRules(
         (operation) => recorder.record(operation),
@@ -198,14 +198,14 @@ async function collect(cluster: Cluster, recorder: Recorder, folder: string): Pr
   }
 }
 
-/** Records signs of crashes in the nodes' output as operations of the history, so that the run can be judged by its history alone. */
+/** Scans the nodes' output for signs of crashes and records them in the history, so that the run can be judged from its history alone. */
 function recordLogs(
   recorder: Recorder,
   folder: string,
   { failingLines = [], harmlessLines = [], restart }: SystemDefinition,
 ): void {
   const own = failingLines.map((pattern) => ({ kind: 'failing-line', pattern }));
-  // If a supervisor restarts the nodes, crashes are expected, so the output of a crash is no sign of a failure.
+  // If a supervisor restarts the nodes, crashes are expected, so crash output does not indicate a failure.
   const general = crashPatterns.filter(({ kind }) => restart === undefined || kind !== 'crash');
   const isHarmless = (line: string): boolean => harmlessLines.some((pattern) => line.search(pattern) >= 0);
   recorder.record({ type: 'invoke', process: 'nemesis', f: 'node-logs' });
@@ -226,7 +226,7 @@ function withFolder(error: ChaosError, folder: string): ChaosError {
   return new ChaosError(error.code, error.message, { remedy, cause: error });
 }
 
-/** The name of the test, which is the name of its folder in `runs/`. */
+/** The test's name, which is also its folder name under `runs/`. */
 function testName(options: RunOptions): string {
   const nemeses = new Set(options.nemeses.map((spec) => kindNamed(spec.split(':')[0] ?? spec).name));
   return [options.system, options.workload, ...nemeses, ...(options.bug === null ? [] : [options.bug])].join('-');
@@ -234,11 +234,11 @@ function testName(options: RunOptions): string {
 
 const mostDriverErrors = 1000;
 
-/** Writes the history of the run, and reports its progress. */
+/** Writes a run's history and reports its progress. */
 class Recorder {
-  /** The error that occurred while the history was written. Null if there was none. */
+  /** The error encountered while writing the history, or null if there was none. */
   failure: unknown = null;
-  /** The content of `test.json` so far. */
+  /** The current contents of `test.json`. */
   test: TestRecord;
   readonly #cluster: Cluster;
   readonly #folder: string;
@@ -258,7 +258,7 @@ class Recorder {
     this.#request = request;
     this.#originNs = cluster.clock.nowNs();
     const { options, noReturn } = request;
-    // The command line has no option for a fixed list of faults and operations, so such a run is repeated from its folder.
+    // A script cannot be passed on the command line, so a scripted run is replayed from its folder.
     const command =
       options.script === null ? request.command : replayCommandOf(relative(process.cwd(), folder), options);
     const startedAt = new Date().toISOString();
@@ -304,7 +304,7 @@ class Recorder {
     this.#writer = new HistoryWriter(sink, this.#cluster.clock, originNs);
   }
 
-  /** Adds an operation to the history. Never throws: if the history cannot be written, the run ends early and then fails. */
+  /** Appends an operation to the history. Never throws: if the write fails, the run stops early and reports the error. */
   record(operation: NewOperation): void {
     if (this.#isClosed || this.failure !== null || this.#writer === null) return;
     this.#tally.count(operation);
@@ -316,14 +316,14 @@ class Recorder {
     }
   }
 
-  /** Records an error event of a database driver. The number is limited, because a driver may raise them endlessly. */
+  /** Records an error event from a database driver. The number of recorded events is capped, because a driver may emit them indefinitely. */
   driverRaised(value: DriverErrorValue): void {
     if (this.#isClosed || ++this.#driverErrors > mostDriverErrors) return;
     this.record({ type: 'invoke', process: 'nemesis', f: 'driver-error', value: { node: value.node } });
     this.record({ type: 'info', process: 'nemesis', f: 'driver-error', value });
   }
 
-  /** Returns the hash of the history. May only be called once, after the last operation. */
+  /** Returns the history's hash. Must be called at most once, after the last operation. */
   historySha256(): string {
     return this.#hash.digest('hex');
   }
@@ -339,7 +339,7 @@ class Recorder {
     }
   }
 
-  /** Ends the run if somebody has removed its folder, so that the user does not have to wait until the end. */
+  /** Stops the run if its folder has been deleted, so the user does not have to wait until the end to find out. */
   #requireHistory(): void {
     const path = join(this.#folder, runFiles.history);
     if (this.#writer === null || this.failure !== null || existsSync(path)) return;

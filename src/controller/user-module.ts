@@ -12,14 +12,14 @@ import { addWorkload } from '../workload/workloads.ts';
 import { loadModule, ownModules } from './load-module.ts';
 import type { LoadedSystem } from './options.ts';
 
-/** Loads a system from a user's module with `export default defineSystem({ ... })`. */
+/** Loads a system from a user's module, which must contain `export default defineSystem({ ... })`. */
 export async function loadSystem(path: string): Promise<LoadedSystem> {
   return preparedSystem((await loadModule('--system', path)) as SystemDefinition, path, resolve(path));
 }
 
 /**
- * Checks the definition of a system, and prepares it for runs. `name` is its name in error messages. `file` is the module that contains the
- * definition. It is null if a program has made the definition. Paths in such a definition start at the current directory.
+ * Validates a system definition and prepares it for use in runs. `name` identifies the system in error messages. `file` is the module that contains
+ * the definition, or null if the definition was created programmatically. In that case, its paths are relative to the current directory.
  */
 export async function preparedSystem(
   given: SystemDefinition,
@@ -49,7 +49,7 @@ export async function preparedSystem(
   return { module: name, definition: simulatedSystem(complete, module) };
 }
 
-/** The program and the image of a system or a dependency, with full paths. */
+/** The program and image of a system or dependency, with paths made absolute. */
 function filesOf(
   { program, image }: Dependency,
   folder: string,
@@ -69,8 +69,8 @@ function programAt(file: string, module: string): string {
 }
 
 /**
- * Loads the nemeses in a user's module, which has either a schedule or a single nemesis. Returns them in the format of the command line.
- * `options` are the options after the path. Throws a UsageError if the module has neither.
+ * Loads nemeses from a user's module, which must export either a schedule or a single nemesis. Returns them in command-line syntax. `options` is the
+ * option string that follows the path. Throws a UsageError if the module exports neither.
  */
 export async function loadNemeses(path: string, options: string): Promise<readonly string[]> {
   const loaded = await loadModule('--nemesis', path);
@@ -84,21 +84,26 @@ export async function loadNemeses(path: string, options: string): Promise<readon
   });
 }
 
-/** Loads a workload from a user's module with `export default defineWorkload({ ... })`, and registers it. Resolves to its name. */
+/**
+ * Loads and registers a workload from a user's module, which must contain `export default defineWorkload({ ... })`. Resolves to the workload's name.
+ */
 export async function loadWorkload(path: string): Promise<string> {
   const workload = defineWorkload((await loadModule('--workload', path)) as Workload);
   addWorkload(workload);
   return workload.name;
 }
 
-/** The paths of the users' modules that a run needs. Every thread has to load these modules itself. */
+/** The paths to the user modules that a run needs. Each thread must load them separately. */
 export interface UserModules {
   readonly system: string | null;
   readonly workload: string | null;
   readonly nemeses: readonly string[];
 }
 
-/** Loads modules in a new thread. Resolves to the definition of the tested system. It is undefined for the Raft node of this package. */
+/**
+ * Loads the user modules into a newly started thread. Resolves to the definition of the system under test, or to undefined for the built-in Raft
+ * node.
+ */
 export async function loadModules({ system, workload, nemeses }: UserModules): Promise<SystemDefinition | undefined> {
   if (workload !== null) await loadWorkload(workload);
   for (const path of nemeses) await loadNemeses(path, '');

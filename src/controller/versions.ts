@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** The versions of the program and its environment. */
+/** Version information for this program and its environment. */
 export function versions(): Readonly<Record<string, string>> {
   return {
     'raft-chaos': packageVersion(),
@@ -13,7 +13,7 @@ export function versions(): Readonly<Record<string, string>> {
   };
 }
 
-/** Whether a run was made by another version of this program, so that the same seed may give another run. */
+/** Whether a run was produced by a different version of this program, in which case the same seed may give a different run. */
 export function isOfAnotherProgram({ program }: Readonly<Record<string, string>>): boolean {
   return program !== programDigest();
 }

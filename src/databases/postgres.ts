@@ -3,22 +3,22 @@ import type { Dependency } from '../system/definition.ts';
 import { inRealTime } from './real-time.ts';
 
 export interface PostgresOptions {
-  /** The database that the server has at first. By default `postgres`. */
+  /** The name of the initial database. Defaults to `postgres`. */
   readonly database?: string;
-  /** The user, who may do everything and needs no password. By default `postgres`. */
+  /** The name of the superuser, who needs no password. Defaults to `postgres`. */
   readonly user?: string;
   /** SQL that runs once, before the server accepts connections. */
   readonly sql?: string;
-  /** Files with such SQL, in their order. They run before `sql`. Relative paths begin at the current directory. */
+  /** SQL files to run once, in order, before `sql`. Relative paths are resolved against the current directory. */
   readonly files?: readonly (string | URL)[];
-  /** PostgreSQL's own settings, by their own names, such as `{ synchronous_commit: 'off' }`. */
+  /** PostgreSQL configuration parameters, such as `{ synchronous_commit: 'off' }`. */
   readonly settings?: Readonly<Record<string, string>>;
 }
 
 const port = 5432;
 const startFile = '/etc/postgresql-start.sql';
 
-/** Makes the server in a folder of its own, so that a container that is killed meanwhile begins again. */
+/** Initializes the server in a staging directory, so that a container killed during initialization starts over. */
 const startScript = `set -e; user=$1 database=$2; shift 2
 as='setpriv --reuid=postgres --regid=postgres --clear-groups'; bin=$(ls -d /usr/lib/postgresql/*/bin | tail -n 1)
 if [ ! -d /data/postgres ]; then
@@ -34,8 +34,8 @@ fi
 exec $as $bin/postgres -D /data/postgres -k /tmp -c 'listen_addresses=*' "$@"`;
 
 /**
- * A PostgreSQL server, for the `dependencies` of a system. In Docker it is Debian's package, and in simulations the package @electric-sql/pglite, which
- * has to be installed. Faults kill it only if `settings` let it keep everything, as PostgreSQL's own defaults do.
+ * A PostgreSQL server for use in a system's `dependencies`. Docker runs use the Debian package. Simulations use @electric-sql/pglite, which must be
+ * installed separately. Faults kill the server only if `settings` keep it fully durable, as PostgreSQL's defaults do.
  */
 export function postgres(options: PostgresOptions = {}): Required<Pick<Dependency, 'port' | 'simulate'>> & Dependency {
   const { database = 'postgres', user = 'postgres', settings = {}, files = [], sql: more = '' } = options;

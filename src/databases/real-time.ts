@@ -1,6 +1,6 @@
 import type { SimulatedMachine } from '../system/definition.ts';
 
-/** Does work that needs real time, while virtual time stands still. */
+/** Pauses virtual time while running work that takes real time. */
 export function inRealTime<Value>(
   { clock, eventLoop }: Pick<SimulatedMachine, 'clock' | 'eventLoop'>,
   work: () => Promise<Value>,

@@ -2,13 +2,13 @@ import type { Dependency } from '../system/definition.ts';
 import { RedisProcess } from './redis/process.ts';
 import { tracedSockets } from './traced-sockets.ts';
 
-/** The settings of a Redis server, by their names in `redis.conf`, such as `{ appendonly: 'yes', appendfsync: 'always' }`. */
+/** Redis server settings, named as in `redis.conf`, such as `{ appendonly: 'yes', appendfsync: 'always' }`. */
 export type RedisSettings = Readonly<Record<string, string>>;
 
 /**
- * A Redis server, for the `dependencies` of a system. It is Redis 7.0 itself: in Docker from Debian's package, and in simulations compiled to
- * WebAssembly. Settings that are not given have Redis's own defaults, with which a killed server loses data. Faults kill it only if `settings` make
- * it keep everything: with `appendonly: 'yes'` and `appendfsync: 'always'`.
+ * A Redis server for use in a system's `dependencies`. This is the real Redis 7.0: Docker runs use the Debian package, and simulations use a
+ * WebAssembly build. Unspecified settings keep Redis's defaults, under which a killed server loses data. Faults kill the server only if `settings`
+ * make it fully durable with `appendonly: 'yes'` and `appendfsync: 'always'`.
  */
 export function redis(settings: RedisSettings = {}): Dependency & { readonly port: number } {
   const { port = '6379', ...others } = settings;
@@ -20,7 +20,7 @@ export function redis(settings: RedisSettings = {}): Dependency & { readonly por
     image: { packages: ['redis-server'] },
     command: () => command,
     simulate: async (machine) => {
-      // The directory of the log is there from the beginning. Redis does not sync its name, and relies on file systems that do so with the first file.
+      // Create the log directory in advance. Redis never syncs its directory entry, and relies on the file system to do so along with the first file.
       machine.files.provide(`/data/${settings['appenddirname'] ?? 'appendonlydir'}`, {
         kind: 'directory',
         list: () => [],

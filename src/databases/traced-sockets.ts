@@ -2,7 +2,10 @@ import type { Socket, Sockets } from '../base/sockets.ts';
 import { placeOf, type TracedMessage, TrafficReader } from '../hosted/traffic.ts';
 import type { SimulatedMachine } from '../system/definition.ts';
 
-/** The sockets of a machine whose server is no hosted program. Its messages are added to the node's trace, so that reports can tell them. */
+/**
+ * Wraps the sockets of a machine whose server is not a hosted program. The server's messages are added to the node's trace so that reports can show
+ * them.
+ */
 export function tracedSockets({ sockets, trace }: Pick<SimulatedMachine, 'sockets' | 'trace'>): Sockets {
   if (trace === null) return sockets;
   const readerOf = (what: TracedMessage['what'], { local, remote }: Socket): TrafficReader => {

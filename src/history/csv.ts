@@ -1,7 +1,7 @@
 import { HistoryBuilder, type ReadHistory } from './history-builder.ts';
 import { parseJson } from './json.ts';
 
-/** Parses a table whose first row names the fields. The separator may be a comma, a semicolon or a tab. */
+/** Parses a table whose header row contains the field names. The separator may be a comma, a semicolon or a tab. */
 export class CsvParser {
   readonly history: HistoryBuilder;
   #names: readonly string[] | null = null;
@@ -14,7 +14,7 @@ export class CsvParser {
     this.history = new HistoryBuilder(file, remedy);
   }
 
-  /** Parses the next line, without its line break. */
+  /** Parses the next line, which must not include its line break. */
   line(text: string): void {
     this.#line++;
     this.#row += text.replace(/\r$/, '');
@@ -37,7 +37,7 @@ export class CsvParser {
     this.history.take(Object.fromEntries(this.#names.map((name, at) => [name, valueIn(cells[at] ?? '')])), place);
   }
 
-  /** Returns the remaining operations. To be called after the last line. */
+  /** Returns the remaining operations. Call this after the last line. */
   end(): ReadHistory {
     if (this.#row !== '') throw this.history.bad('the file ends within a quoted cell', { line: this.#line });
     return this.history.end(null);
@@ -47,11 +47,14 @@ export class CsvParser {
 function cellsOf(row: string, separator: string): string[] {
   const cells = row.matchAll(new RegExp(`(?:"((?:[^"]|"")*)"|([^${separator}]*))(?:${separator}|$)`, 'gy'));
   const texts = Array.from(cells, ([, quoted, plain = '']) => quoted?.replaceAll('""', '"') ?? plain);
-  // The pattern also matches an empty text after the last cell. This text is only a cell if the row ends with a separator.
+  // The pattern also matches an empty string after the last cell. That match is a cell only if the row ends with a separator.
   return row.endsWith(separator) ? texts : texts.slice(0, -1);
 }
 
-/** Converts a cell to a value. An empty cell is null. A number or JSON text is only parsed if writing the value gives the same text again. */
+/**
+ * Converts a cell to a value. An empty cell becomes null. JSON arrays and objects are parsed. A number is parsed only if formatting it would give
+ * back the same text.
+ */
 function valueIn(cell: string): unknown {
   const text = cell.trim();
   if (/^(?:|null|nil|none|\\N)$/i.test(text)) return null;

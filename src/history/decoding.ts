@@ -1,8 +1,8 @@
 import { UsageError } from '../base/errors.ts';
 
 /**
- * The text of a file in pieces, which may end anywhere. Invalid bytes are an error, because replacing them could make
- * two different messages equal. The file may end in the middle of a character.
+ * Decodes a file into text chunks with arbitrary boundaries. Invalid bytes are an error, because replacing them could make two different messages
+ * compare equal. The file may end in the middle of a character.
  */
 export function* textsOf(path: string, source: Iterable<Uint8Array>): Generator<string> {
   const decoder = new TextDecoder('utf-8', { fatal: true });
@@ -20,8 +20,7 @@ export function* textsOf(path: string, source: Iterable<Uint8Array>): Generator<
   let rest: Uint8Array = new Uint8Array();
   for (const chunk of source) {
     const bytes = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
-    // The bytes are decoded up to the last ASCII character, which is a byte below 0x80. So no character is cut, and decoding is twice as fast as
-    // in a stream.
+    // Decode up to the last ASCII byte (below 0x80). This never splits a character and is twice as fast as streaming mode.
     const end = bytes.findLastIndex((byte) => byte < 0x80) + 1;
     rest = bytes.subarray(end);
     const text = decoded(bytes.subarray(0, end), false);
@@ -37,13 +36,13 @@ function linesIn(text: string): number {
   return count;
 }
 
-/** The maximum length of a line, in characters. It limits the memory for files of other kinds, which may have no line breaks. */
+/** The maximum length of a line, in characters. This bounds memory use for files in other formats, which may have no line breaks. */
 const longestLine = 1 << 28;
 
-/** The lines of a file in groups. */
+/** Yields a file's lines in batches. */
 export function* decodedLines(path: string, source: Iterable<Uint8Array>): Generator<readonly string[]> {
   let count = 0;
-  /** The beginning of a line whose end has not been read yet. */
+  /** The incomplete last line read so far. */
   let rest = '';
   for (const text of textsOf(path, source)) {
     const lines = text.split('\n');

@@ -3,9 +3,9 @@ import { EdnError, type EdnPlace } from './edn-values.ts';
 import { type FilePlace, HistoryBuilder, type ReadHistory } from './history-builder.ts';
 
 /**
- * Parses a history of Jepsen: a vector or list of operations, or one operation after another. An operation is a map or a record, and its
- * field names are keywords or strings. `HistoryBuilder` handles missing and unusual fields. If the file ends within an operation, that
- * operation is dropped with a warning.
+ * Parses a Jepsen history: a vector or list of operations, or a sequence of top-level operations. Each operation is a map or record whose field names
+ * are keywords or strings. `HistoryBuilder` handles missing and unusual fields. If the file ends in the middle of an operation, that operation is
+ * dropped with a warning.
  */
 export class EdnHistoryParser {
   readonly history: HistoryBuilder;
@@ -19,7 +19,7 @@ export class EdnHistoryParser {
     this.#reader = new EdnReader((form, place) => this.take(form, place), 'elements', language);
   }
 
-  /** Parses the next piece of the text, which may end anywhere. */
+  /** Parses the next chunk of text. Chunk boundaries may fall anywhere. */
   push(text: string): void {
     try {
       this.#reader.push(text);
@@ -28,7 +28,7 @@ export class EdnHistoryParser {
     }
   }
 
-  /** Returns the remaining operations. To be called after the last piece of the text. */
+  /** Returns the remaining operations. Call this after the last chunk. */
   end(): ReadHistory {
     let torn: EdnPlace | null;
     try {
@@ -48,7 +48,7 @@ export class EdnHistoryParser {
   }
 }
 
-/** Parses a history in JSON, which elle-cli and other tools write: a list of operations, or one operation after another. */
+/** Parses a JSON history, as written by elle-cli and other tools: an array of operations, or a sequence of top-level operations. */
 export class JsonHistoryParser extends EdnHistoryParser {
   constructor(file: string) {
     super(file, 'json');

@@ -1,9 +1,8 @@
 import { withoutBigints } from './json.ts';
 
 /**
- * An EDN value as a plain JavaScript value. Keywords and symbols become strings without the colon. Lists and sets become arrays, and maps
- * and records become objects. Tags and metadata are dropped. Integers beyond 2^53 become bigints, so that different integers stay
- * different.
+ * An EDN value represented as a plain JavaScript value. Keywords and symbols become strings without the colon. Lists and sets become arrays, and maps
+ * and records become objects. Tags and metadata are dropped. Integers beyond 2^53 become bigints, so distinct integers remain distinct.
  */
 export type EdnValue =
   | null
@@ -14,13 +13,13 @@ export type EdnValue =
   | readonly EdnValue[]
   | { readonly [key: string]: EdnValue };
 
-/** A place in a text. Lines and columns count from 1. */
+/** A location in the source text. Lines and columns are one-based. */
 export interface EdnPlace {
   readonly line: number;
   readonly column: number;
 }
 
-/** A syntax error and its place. */
+/** A syntax error and its location. */
 export class EdnError extends Error {
   override readonly name = 'EdnError';
   readonly place: EdnPlace;
@@ -40,13 +39,13 @@ const characters: Readonly<Record<string, string>> = {
   backspace: '\b',
 };
 
-/** The character for a name after a backslash, such as `\newline`. */
+/** The character denoted by an EDN character literal such as `\newline`. `name` excludes the backslash. */
 export function characterOf(name: string): string {
   const code = /^u([0-9a-fA-F]{4})$/.exec(name)?.[1];
   return code === undefined ? (characters[name] ?? name) : String.fromCharCode(Number.parseInt(code, 16));
 }
 
-/** The numbers that EDN writes as a name after `##`, such as `##Inf`. */
+/** EDN's symbolic numbers, such as `##Inf`. */
 export const symbolicNumbers: Readonly<Record<string, number>> = {
   '#Inf': Number.POSITIVE_INFINITY,
   '#-Inf': Number.NEGATIVE_INFINITY,
@@ -71,7 +70,7 @@ export function valueOfToken(token: string, place: EdnPlace): EdnValue {
   return word === undefined ? ownName(name) : word;
 }
 
-/** The value of a token in JSON, which has only numbers, `true`, `false` and `null`. */
+/** The value of a bare JSON token, which must be a number, `true`, `false` or `null`. */
 export function valueInJson(token: string, place: EdnPlace): EdnValue {
   const value = token === 'null' ? null : valueOfToken(token, place);
   if (typeof value === 'string') throw new EdnError(`not JSON: ${token.slice(0, 40)}`, place);
@@ -80,7 +79,7 @@ export function valueInJson(token: string, place: EdnPlace): EdnValue {
 
 const [zero, nine, colon] = [0x30, 0x39, 0x3a];
 
-/** Returns one shared string object for equal names, which saves memory, because a file repeats few names many times. */
+/** Interns a name. This saves memory, because a file repeats a few names many times. */
 function ownName(name: string): string {
   const known = names.get(name);
   if (known !== undefined) return known;
@@ -92,16 +91,16 @@ function ownName(name: string): string {
 const names = new Map<string, string>();
 const mostNames = 10_000;
 
-/** Copies a text, so that it does not keep the piece of the file in memory from which it was cut. */
+/** Copies a string so that it does not retain the file chunk it was sliced from. */
 export function ownText(text: string): string {
-  // Short texts need no copy here, because JavaScript engines copy them anyway.
+  // JavaScript engines copy short strings anyway.
   return text.length <= 12 ? text : decoder.decode(encoder.encode(text));
 }
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
-/** The value of a tagged form. The tag is dropped, except that a tuple of Jepsen's `independent` becomes a pair. */
+/** The value of a tagged form. The tag is dropped, and Jepsen `independent` tuples are converted to pairs. */
 export function taggedValue(tag: string, form: EdnValue): EdnValue {
   if (!/(?:^|\.)(?:Tuple|MapEntry)$/.test(tag) || typeof form !== 'object' || form === null) return form;
   if (Array.isArray(form)) return form;
@@ -125,7 +124,7 @@ function numberOf(token: string, place: EdnPlace): EdnValue {
 
 const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', b: '\b', f: '\f' };
 
-/** The text of a string literal, given without its quotes. */
+/** Unescapes a string literal. `raw` excludes the quotes. */
 export function unescaped(raw: string): string {
   if (!raw.includes('\\')) return raw.length <= 12 ? ownName(raw) : ownText(raw);
   return raw.replace(/\\(?:u([0-9a-fA-F]{4})|([\s\S]))/g, (_, code: string | undefined, character: string) =>
@@ -141,7 +140,7 @@ export function mapOf(items: readonly EdnValue[], place: EdnPlace): EdnValue {
     const key = keyText(items[at] ?? null);
     if (map[key] !== undefined && Object.hasOwn(map, key))
       throw new EdnError(`the key ${key.slice(0, 40)} stands twice in a map`, place);
-    // The key `__proto__` cannot be assigned, because that would change the prototype of the map.
+    // Plain assignment to `__proto__` would change the map's prototype.
     if (key === '__proto__') Object.defineProperty(map, key, { ...ownProperty, value: items[at + 1] ?? null });
     else map[key] = items[at + 1] ?? null;
   }

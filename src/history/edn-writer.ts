@@ -1,14 +1,14 @@
 import type { Operation } from './operation.ts';
 
 /**
- * Writes a history for Jepsen's tools, one map per line. If every client operation has a key, the key becomes part of the value, `[k v]`,
- * as in Jepsen's `independent`. Otherwise it stays a separate field.
+ * Writes a history for Jepsen's tools, one map per line. If every client operation has a key, the key is folded into the value as `[k v]`, as in
+ * Jepsen's `independent`. Otherwise the key remains a separate field.
  */
 export function* ednLines(operations: Iterable<Operation>, isKeyed: boolean): Generator<string> {
   for (const operation of operations) yield `${formatEdnOperation(operation, isKeyed)}\n`;
 }
 
-/** Whether all client operations have a key, so that a reader can separate keys from values again. */
+/** Whether every client operation has a key. Only then can a parser split the `[k v]` pairs back into keys and values. */
 export function isIndependent(operations: readonly Operation[]): boolean {
   const ofClients = operations.filter(({ process }) => process !== 'nemesis');
   return ofClients.length > 0 && ofClients.every(({ key }) => key !== undefined);
@@ -54,7 +54,7 @@ const symbols: ReadonlyMap<number, string> = new Map([
 
 type Access = readonly [name: string, ...rest: readonly unknown[]];
 
-/** The names of the reads and writes in a transaction. Elle expects these names as keywords. */
+/** The names of the read and write operations within a transaction. Elle expects them as keywords. */
 const accessNames: ReadonlySet<unknown> = new Set(['r', 'w', 'append']);
 
 function isTransaction(value: unknown): value is readonly Access[] {
@@ -78,7 +78,7 @@ function nameOf(name: string): string {
   return /^[A-Za-z*!_?<>=][\w*+!?.<>=-]*$/.test(name) ? `:${name}` : JSON.stringify(name);
 }
 
-/** Formats a key of a map. A numeric key, such as the number of a bank account, becomes a number again, because JSON only has strings as keys. */
+/** Formats a map key. JSON keys are always strings, so numeric keys, such as bank account numbers, are converted back to numbers. */
 function keyOf(key: string): string {
   return /^(0|-?[1-9]\d*)$/.test(key) ? key : nameOf(key);
 }

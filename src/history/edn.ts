@@ -13,7 +13,7 @@ import {
 } from './edn-values.ts';
 import { deepestNesting } from './json.ts';
 
-/** Parses a text that contains a single form. Throws an EdnError. */
+/** Parses a string that contains exactly one form. Throws an EdnError on invalid input. */
 export function parseEdn(text: string): EdnValue {
   const forms: EdnValue[] = [];
   const reader = new EdnReader((form) => forms.push(form), 'whole forms');
@@ -29,13 +29,13 @@ export function parseEdn(text: string): EdnValue {
 
 type Frame = {
   /**
-   * The kind of an unfinished EDN form. `skip` drops the next form, and `tag` applies a tag to the next form. `spread` reports each element of a
-   * list or vector instead of the whole.
+   * The kind of unfinished form. `skip` discards the next form, and `tag` applies a tag to it. The `spread` kinds emit each element of a list or
+   * vector individually.
    */
   readonly kind: 'list' | 'vector' | 'map' | 'set' | 'spread list' | 'spread vector' | 'skip' | 'tag';
   readonly place: EdnPlace;
   readonly items: EdnValue[];
-  /** The name of the tag. Only set for the kind `tag`. */
+  /** The tag name. Set only when `kind` is `tag`. */
   readonly tag?: string;
 };
 
@@ -45,15 +45,15 @@ const closings: Readonly<Record<string, readonly Frame['kind'][]>> = {
   '}': ['map', 'set'],
 };
 
-/** The maximum length of a string, in characters. Without it, a missing quote would make a string of the rest of the file. */
+/** The maximum length of a string, in characters. Without this limit, an unterminated string would swallow the rest of the file. */
 const longestString = 1 << 24;
 const longestToken = 1 << 12;
 
 /**
- * Parses EDN in pieces and reports each complete form. With `elements`, the elements of an outermost vector or list are reported one by
- * one, so that a file with one long vector needs little memory.
+ * Parses EDN incrementally and emits each complete form. In `elements` mode, the elements of a top-level vector or list are emitted one at a time, so
+ * a file that consists of one long vector needs little memory.
  *
- * Also parses JSON, which has other rules for separators and fewer kinds of values.
+ * Also parses JSON, which has different separator rules and fewer value types.
  */
 export class EdnReader {
   readonly #emit: (form: EdnValue, place: EdnPlace) => void;
@@ -63,9 +63,9 @@ export class EdnReader {
   #text = '';
   #at = 0;
   #line = 1;
-  /** The position in `#text` at which the current line begins. Negative if the line began in an earlier piece of the file. */
+  /** The offset in `#text` at which the current line starts. Negative if the line started in an earlier chunk. */
   #lineStart = 0;
-  /** The kind of the last token. It is only used for JSON, whose rules for separators are strict. */
+  /** The kind of the previous token. Used only for JSON, which has strict separator rules. */
   #previous: 'opening' | 'value' | 'separator' = 'opening';
 
   constructor(
@@ -78,7 +78,7 @@ export class EdnReader {
     this.#isJson = language === 'json';
   }
 
-  /** Parses the next piece of the text, which may end anywhere. Throws an EdnError. */
+  /** Parses the next chunk of text. Chunk boundaries may fall anywhere. Throws an EdnError on invalid input. */
   push(text: string): void {
     this.#lineStart -= this.#at;
     this.#text = this.#text.slice(this.#at) + text;
@@ -86,14 +86,14 @@ export class EdnReader {
     while (this.#readNext(false));
   }
 
-  /** Returns the start of an incomplete form, or null. To be called after the last piece of the text. */
+  /** Returns the location of an unfinished form, or null if there is none. Call this after the last chunk. */
   end(): EdnPlace | null {
     while (this.#readNext(true));
     if (this.#at < this.#text.length) return this.#place();
     return this.#stack.findLast(({ kind }) => !kind.startsWith('spread'))?.place ?? this.#stack[0]?.place ?? null;
   }
 
-  /** Parses the next token. Returns false if the text ends before the token does. */
+  /** Parses the next token. Returns false if the text does not contain a complete token. */
   #readNext(isLast: boolean): boolean {
     this.#skipBlanks();
     const character = this.#text[this.#at];
@@ -144,8 +144,8 @@ export class EdnReader {
   }
 
   /**
-   * Skips a comma or colon of JSON. Returns false if there is none. EDN ignores commas, but JSON must not: `[1,,2]` may be how a program
-   * prints a null.
+   * Consumes a JSON comma or colon. Returns false if there is none. EDN ignores commas, but a JSON parser must not, because a program that prints
+   * `[1,,2]` may mean a null element.
    */
   #readSeparator(character: string, place: EdnPlace): boolean {
     const isSeparator = character === ',' || character === ':';
@@ -207,7 +207,7 @@ export class EdnReader {
     return true;
   }
 
-  /** The position of the closing quote; negative if the text does not contain it. */
+  /** The offset of the closing quote, or -1 if it is not in the buffered text. */
   #stringEnd(start: number): number {
     for (let at = start; at < this.#text.length; at++) {
       const code = this.#text.charCodeAt(at);
@@ -218,7 +218,7 @@ export class EdnReader {
   }
 
   #readCharacter(place: EdnPlace, isLast: boolean): boolean {
-    // The character after the backslash belongs to the token, even if it usually ends tokens, as in `\(`.
+    // The character after the backslash is part of the token even if it is normally a delimiter, as in `\(`.
     const end = this.#tokenEnd(this.#at + 2);
     if (end >= this.#text.length && !isLast) return false;
     const name = this.#text.slice(this.#at + 1, end);
@@ -307,7 +307,7 @@ export class EdnReader {
     this.#deliver(frame.kind === 'map' ? mapOf(frame.items, frame.place) : frame.items, frame.place);
   }
 
-  /** Adds a complete form to the collection that contains it, or reports it. */
+  /** Adds a complete form to its enclosing collection, or emits it if it is at the top level. */
   #deliver(value: EdnValue, place: EdnPlace): void {
     this.#previous = 'value';
     let form = value;
@@ -337,7 +337,7 @@ const byteOrderMark = 0xfeff;
 const backslash = 0x5c;
 const quote = 0x22;
 
-/** For each ASCII code, 1 if the character ends a token. No other characters do. */
+/** A lookup table by ASCII code: 1 if the character ends a token. Non-ASCII characters never end a token. */
 const terminators = new Uint8Array(128).fill(1, 0, space + 1);
 for (const character of '()[]{}";,') terminators[character.charCodeAt(0)] = 1;
 

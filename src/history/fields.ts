@@ -8,7 +8,7 @@ import { momentOf } from './times.ts';
 export const types: readonly unknown[] = ['invoke', 'ok', 'fail', 'info'] satisfies OperationType[];
 const outcomes: readonly unknown[] = ['ok', 'fail', 'info'] satisfies OperationType[];
 
-/** Describes what is wrong with the fields of an operation; null if they are valid. */
+/** Describes what is wrong with an operation's fields. Returns null if they are valid. */
 export function fieldProblem(fields: Fields): string | null {
   const { type, process, f, value, time, start, end, node, version } = fields;
   if (isMissing(start)) {
@@ -25,7 +25,7 @@ export function fieldProblem(fields: Fields): string | null {
   if (!isMissing(process) && !isName(process)) return expected('process', 'a whole number or a name', process);
   if (!isMissing(f) && (typeof f !== 'string' || f === ''))
     return `${expected('f', 'a name', f)}${typeof f === 'number' ? `; --rename ${f}=get gives it one` : ''}`;
-  // An operation without `f` is a transaction, whose value is a list.
+  // An operation without `f` is treated as a transaction, so its value must be a list.
   const isUnnamed = isMissing(f) && !Array.isArray(value);
   const isTransaction = isMissing(start) && (type !== 'invoke' || isMissing(value));
   if (isUnnamed && !isTransaction) return noName;
@@ -41,8 +41,8 @@ export const noName = 'f: expected the name of the operation, found nothing';
 const aTime = 'a number, or a text such as "2026-01-31T12:00:00.123456Z"';
 
 /**
- * Builds an operation, still without its time, from the fields in a file. `f` is empty if a completion does not repeat it. If all fields are in
- * our own format, the given object is returned, because a copy would cost as much as parsing.
+ * Builds an operation from the fields read from a file. The time is set later. `f` is empty if a completion omits it. If the fields are already in
+ * the native format, the same object is returned, because copying it would cost as much as parsing it.
  */
 export function operationOf(fields: Fields, index: number): Draft {
   if (fields['index'] === index && isOurs(fields)) return fields as unknown as Draft;
@@ -66,7 +66,7 @@ const ourFields: ReadonlySet<string> = new Set([
   ...['index', 'time', 'type', 'process', 'f', 'key', 'value', 'error', 'node', 'version', 'final'],
 ]);
 
-/** Whether the operation has only fields of our own format, with the right types. */
+/** Whether the operation contains only native fields, each with the correct type. */
 export function isOurs(fields: Fields): boolean {
   const { time, process, f, key, error, node, version, final } = fields;
   const isExact =
@@ -83,7 +83,7 @@ export function isOurs(fields: Fields): boolean {
   return true;
 }
 
-/** Converts a key to a string or a number. Keys of other types, such as lists or integers beyond 2^53, become text. */
+/** Converts a key to a string or number. Other types, such as lists or integers beyond 2^53, become strings. */
 function keyOf(key: unknown): string | number {
   if (typeof key === 'string' || typeof key === 'number') return key;
   return typeof key === 'bigint' ? `${key}` : JSON.stringify(key, withoutBigints);

@@ -5,8 +5,8 @@ import type { HistorySink } from './writer.ts';
 const batchLength = 1 << 16;
 
 /**
- * Appends texts to a file. All texts of one turn of the event loop are written together, so a crash loses at most those of the last turn. Large
- * texts are written earlier. After a failed write, every call throws its error.
+ * Appends text to a file. Appends are batched per event loop turn, so a crash loses at most the last turn's text. Large batches are flushed early.
+ * Once a write fails, every later call throws that error.
  */
 export class FileSink implements HistorySink {
   readonly #path: string;
@@ -38,7 +38,7 @@ export class FileSink implements HistorySink {
     }
   }
 
-  /** Writes the remaining text. A second call does nothing. */
+  /** Flushes the remaining text and closes the file. Further calls do nothing. */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
@@ -47,7 +47,10 @@ export class FileSink implements HistorySink {
     if (this.#failure !== null) throw this.#failure;
   }
 
-  /** Writes the collected texts to the file. Stores errors instead of throwing them, because nothing could catch them at the end of a turn. */
+  /**
+   * Writes the buffered text to the file. Errors are stored rather than thrown, because there is no caller to catch them at the end of an event loop
+   * turn.
+   */
   #flush(): void {
     if (this.#scheduled !== null) clearImmediate(this.#scheduled);
     this.#scheduled = null;

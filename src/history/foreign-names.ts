@@ -2,12 +2,12 @@ import { type Fields, isRecord, recordOf } from '../base/value-checks.ts';
 import { isMissing, types } from './fields.ts';
 
 /**
- * Maps names in a file to our names of fields, or to our values of `f` and `type`. An empty new name drops the field. `args.0` is the first
- * element of the field `args`.
+ * Maps the names used in a file to native field names, or to native values of `f` and `type`. Mapping a field to the empty string drops it. `args.0`
+ * denotes the first element of the `args` field.
  */
 export type Renaming = ReadonlyMap<string, string>;
 
-/** Common names for our fields, in lower case and with letters and digits only. */
+/** Common aliases for native fields, lowercased and stripped of non-alphanumeric characters. */
 const otherNames = {
   f: /^(op|operation|func|function|fn|method|action|command|cmd|verb)(name|type)?$/,
   type: /^(status|outcome|success|successful|succeeded|ok|state|event|phase|kind)$/,
@@ -26,7 +26,7 @@ const otherNames = {
 
 type OurName = keyof typeof otherNames;
 
-/** Common words for our types. A failed call may have taken effect, so it counts as `info`. */
+/** Common aliases for the operation types. A failed call may still have taken effect, so it counts as `info`. */
 const typeWords: Readonly<Record<string, RegExp>> = {
   invoke: /^(invoked|call|begin|start|request|send)$/i,
   ok: /^(ok|success|successful|succeeded|true|done|completed?|committed|return|returned|end|finish|response|200)$/i,
@@ -43,25 +43,25 @@ const ourNames: ReadonlySet<string> = new Set([
   ...['index', 'node', 'version', 'final', 'final?'],
 ]);
 
-/** Names of operations that have no argument except a key. If such an operation has a value, the value must be its result. */
+/** Operations that take no argument other than a key. If such an operation has a value, it must be the result. */
 const readers: readonly unknown[] = ['read', 'get', 'dequeue', 'pop', 'drain', 'generate', 'extract-min', 'delete-min'];
 const withoutValue: readonly unknown[] = [...readers, 'delete', 'del', 'acquire', 'release'];
-/** Names of operations that have an argument and return a different value, such as `cas`. */
+/** Operations that take an argument and return a different value, such as `cas`. */
 const answering: readonly unknown[] = ['cas', 'contains', 'remove', 'increment', 'decrement'];
 
 /**
- * Recognizes fields that have other names than in our own format. Ignoring such a field would give a wrong verdict: a missing result would count
- * as null, and calls of different clients or on different keys would count as those of one.
+ * Detects fields whose names differ from those in the native format. Ignoring such a field would produce a wrong verdict: a missing result would be
+ * treated as null, and calls from different clients or on different keys would be conflated.
  */
 export class ForeignNames {
   renaming: Renaming = new Map();
   readonly #used = new Set<string>();
   readonly #passedOver = new Set<string>();
   #hasResults = false;
-  /** Unknown fields in reads that have no result. Such a field may contain the result. */
+  /** Unknown fields seen on reads that lack a result. One of these fields may hold the result. */
   readonly #besideReads = new Set<string>();
 
-  /** Renames the fields of an operation, as `renaming` says. */
+  /** Applies `renaming` to an operation's fields. */
   renamed(fields: Fields): Fields {
     if (this.renaming.size === 0) return fields;
     let said: Fields = fields;
@@ -84,7 +84,7 @@ export class ForeignNames {
     return named;
   }
 
-  /** Finds unknown fields of an operation that probably mean the same as fields of ours. Returns our name for each unknown name. */
+  /** Finds the unknown fields in an operation that are probably aliases for native fields. Returns a map from each alias to its native name. */
   meantBy(fields: Fields): ReadonlyMap<string, string> {
     if (fields['result'] !== undefined) this.#hasResults = true;
     if (fields['process'] === 'nemesis' || isPlain(fields)) return nothing;
@@ -93,7 +93,7 @@ export class ForeignNames {
     if (!isMissing(type) && !types.includes(type)) {
       const word = typeMeantBy(type);
       if (word !== undefined) meant.set(`${type}`, word);
-      // Some programs use `type` for the name of the operation.
+      // Some programs use `type` for the operation name.
       else if (isMissing(f)) meant.set('type', 'f');
     }
     const { own, strangers } = apart(fields);
@@ -115,14 +115,14 @@ export class ForeignNames {
   }
 
   /**
-   * Finds an unknown field that must contain the results, because no call in the file has a field `result`. Returns our name for it. To be
-   * called at the end of the file.
+   * If no call in the file has a `result` field, finds the unknown field that must hold the results. Returns a map from that field's name to
+   * `result`. Call this at the end of the file.
    */
   meantByAll(): ReadonlyMap<string, string> {
     return new Map(this.#hasResults ? [] : [...this.#besideReads].slice(0, 1).map((name) => [name, 'result']));
   }
 
-  /** Notes for the user about fields that were ignored, and about names in `--rename` that the file does not contain. */
+  /** Notes for the user about ignored fields, and about `--rename` names that do not appear in the file. */
   notes(): string[] {
     const unused = [...this.renaming.keys()].filter((name) => !this.#used.has(name));
     return [
@@ -134,7 +134,7 @@ export class ForeignNames {
 
 const nothing: ReadonlyMap<string, string> = new Map();
 
-/** Whether an operation has only fields of our own format, so that none needs another name. This is the case in most files. */
+/** Whether an operation contains only native fields and therefore needs no renaming. This is the common case. */
 function isPlain(fields: Fields): boolean {
   for (const name in fields) if (!ourNames.has(name)) return false;
   const { type, value } = fields;
@@ -148,7 +148,7 @@ function listed(names: ReadonlySet<string>): string {
   return `${[...names].slice(0, mostListed).join(', ')}${more}`;
 }
 
-/** The value of a field, or of an element of a field, such as `args.0`. */
+/** Looks up a field or a nested element, such as `args.0`. */
 function valueAt(fields: Fields, name: string): unknown {
   if (Object.hasOwn(fields, name)) return fields[name];
   for (let dot = name.indexOf('.'); dot >= 0; dot = name.indexOf('.', dot + 1)) {
@@ -158,10 +158,10 @@ function valueAt(fields: Fields, name: string): unknown {
   return undefined;
 }
 
-/** Removes a field, or an element of a field such as `args.0`. A field without other elements is removed entirely. */
+/** Removes a field or a nested element, such as `args.0`. If this leaves the containing field empty, that field is removed too. */
 function without(fields: Fields, name: string): Fields {
   if (Object.hasOwn(fields, name)) {
-    // The element of a list is replaced by null, so that the other elements keep their positions.
+    // Replace a list element with null so that the other elements keep their positions.
     if (Array.isArray(fields)) return fields.with(Number(name), null) as unknown as Fields;
     return Object.fromEntries(Object.entries(fields).filter(([each]) => each !== name));
   }
@@ -176,8 +176,8 @@ function without(fields: Fields, name: string): Fields {
 }
 
 /**
- * Separates the fields of our format from unknown ones, and lists the possible meanings of each unknown field. Fields in nested objects are
- * treated like others, and a list of arguments is split into key and value.
+ * Separates native fields from unknown ones, and lists the possible meanings of each unknown field. Nested fields are treated like top-level ones,
+ * and an argument list is split into a key and a value.
  */
 function apart(fields: Fields): { readonly own: Fields; readonly strangers: ReadonlyMap<string, readonly OurName[]> } {
   const strangers = new Map<string, readonly OurName[]>();
@@ -205,8 +205,8 @@ function apart(fields: Fields): { readonly own: Fields; readonly strangers: Read
 }
 
 /**
- * Whether a nested object contains fields of the operation, such as its key. With `isValue`, the object could also be a value that a client
- * wrote. Then it must have a key, or both a value and a result.
+ * Whether a nested object holds operation fields, such as the key. If `isValue` is set, the object could also be a value written by a client, so it
+ * qualifies only if it has a key, or both a value and a result.
  */
 function holdsFields(object: Fields, isValue: boolean): boolean {
   const parts = Object.keys(object).map(meaningsOf);
@@ -217,7 +217,7 @@ function holdsFields(object: Fields, isValue: boolean): boolean {
 
 const meanings = new Map<string, readonly OurName[]>();
 
-/** The fields of our format that an unknown name may mean. The whole name is tried first, and then its last part. */
+/** The native fields that an unknown name might refer to. Tries the full name first, then its last component. */
 function meaningsOf(name: string): readonly OurName[] {
   const known = meanings.get(name);
   if (known !== undefined) return known;
@@ -231,7 +231,7 @@ function meaningsOf(name: string): readonly OurName[] {
   return found;
 }
 
-/** The fields that an operation needs but does not have. */
+/** The required fields that an operation is missing. */
 function missingIn({ type, f, process, key, value, result, start, end, time, error }: Fields): Set<OurName> {
   const isEvent = isMissing(start);
   const isTransaction = f === 'txn' || Array.isArray(value);
@@ -243,7 +243,7 @@ function missingIn({ type, f, process, key, value, result, start, end, time, err
     type: isMissing(type),
     process: isMissing(process),
     value: isMissing(value) && (isBegun ? !withoutValue.includes(f) : type === 'ok'),
-    // A completion need not repeat the name and the key of its invocation.
+    // A completion does not have to repeat its invocation's name and key.
     key: isMissing(key) && !isTransaction && (isBegun || !isMissing(f)),
     start: isEvent && isMissing(time) && type !== 'invoke',
     end: isMissing(end) && (!isEvent || (isMissing(time) && type !== 'invoke')),
@@ -254,7 +254,7 @@ function missingIn({ type, f, process, key, value, result, start, end, time, err
   return new Set((Object.keys(missing) as OurName[]).filter((name) => missing[name]));
 }
 
-/** Whether a value is a transaction whose reads all have no results yet. */
+/** Whether a value is a transaction that contains reads, none of which has a result yet. */
 export function asksOnly(value: unknown): boolean {
   const reads = Array.isArray(value)
     ? value.filter((part) => Array.isArray(part) && /^r(ead)?$/.test(`${part[0]}`))

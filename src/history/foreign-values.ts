@@ -2,7 +2,7 @@ import { withoutBigints } from './json.ts';
 import type { OperationError } from './operation.ts';
 
 /**
- * Converts an error to our format, from `:timeout`, `[:not-found "requested lease not found"]`, Maelstrom's `[14 "abort"]` or any other
+ * Converts an error to the native format. Accepts `:timeout`, `[:not-found "requested lease not found"]`, Maelstrom's `[14 "abort"]` or any other
  * value.
  */
 export function errorOf(error: unknown): OperationError {
@@ -22,7 +22,7 @@ export function isError(error: unknown): error is OperationError {
   return typeof code === 'string' && typeof message === 'string';
 }
 
-/** Formats a value for a message. */
+/** Formats a value for use in an error message. */
 export function foreignText(value: unknown): string {
   const text = value === undefined ? 'nothing' : JSON.stringify(value, withoutBigints);
   return text.length > 80 ? `${text.slice(0, 77)}...` : text;

@@ -1,16 +1,21 @@
 /**
- * The formats of histories:
+ * The supported history formats:
  *
- * `jsonl`: one JSON object per line, as this package writes it; `json`: other JSON; `edn`: Jepsen's EDN; `txt`: Jepsen's `history.txt` or
- * `jepsen.log`; `porcupine`: the logs in Porcupine's tests; `csv`: a table; `otlp`: OpenTelemetry spans; `plume`: the text format of
- * research on isolation levels.
+ * - `jsonl`: one JSON object per line, as written by this package
+ * - `json`: any other JSON
+ * - `edn`: Jepsen's EDN
+ * - `txt`: Jepsen's `history.txt` or `jepsen.log`
+ * - `porcupine`: the logs from Porcupine's tests
+ * - `csv`: a table
+ * - `otlp`: OpenTelemetry spans
+ * - `plume`: the text format used in research on isolation levels
  */
 export const historyFormats = ['jsonl', 'json', 'edn', 'txt', 'porcupine', 'csv', 'otlp', 'plume'] as const;
 
 export type HistoryFormat = (typeof historyFormats)[number];
 
 /**
- * Recognizes the format of a file by its beginning and its name. An unknown format counts as `jsonl`, whose parser then explains the error.
+ * Detects a file's format from its first bytes and its name. Unrecognized files are treated as `jsonl`, so that the JSONL parser reports the error.
  */
 export function formatOf(beginning: string, path: string): HistoryFormat {
   const log = /^.*\bjepsen\.\S+?( -|:) \S+\s+:(?:invoke|ok|fail|info)\s/m.exec(beginning);
@@ -21,9 +26,9 @@ export function formatOf(beginning: string, path: string): HistoryFormat {
   if (/^[rw](?:\s*\(\s*-?\d+\s*,|\s+-?\d+\s+-?\d+\s*$)/m.test(text.split('\n', 1)[0] ?? '')) return 'plume';
   if (/^(?:"?[A-Za-z][\w .-]*"?[,;\t]){2,}"?[A-Za-z][\w .-]*"?\r?$/.test(text.split('\n', 1)[0] ?? '')) return 'csv';
   if (/^\[?\s*\{\s*(?:"(?:[^"\\]|\\.)*"\s*:|\})/.test(text)) return isOneALine(text) ? 'jsonl' : 'json';
-  // Python prints objects with single quotes, which is not valid JSON. The error of the parser for `jsonl` explains that.
+  // Python prints dicts with single quotes, which is not valid JSON. The JSONL parser has a specific error message for this.
   if (/^\[?\s*\{\s*'/.test(text)) return 'jsonl';
-  // A file that ends within its first field name was probably written by this package and cut off.
+  // A file that ends inside its first field name is probably a truncated history written by this package.
   if (/^\{\s*(?:"(?:[^"\\]|\\.)*"?\s*)?$/.test(text)) return 'jsonl';
   if (!/^[[({#]/.test(text)) return 'jsonl';
   if (/\.jsonl?$/i.test(path) && !hasKeyword(text)) return 'jsonl';
@@ -41,7 +46,7 @@ function isOneALine(text: string): boolean {
   return !text.startsWith('[') && (more.length === 0 || line.trimEnd().endsWith('}'));
 }
 
-/** Whether the text contains a field name of EDN, such as `:type`. */
+/** Whether the text contains an EDN keyword, such as `:type`. */
 function hasKeyword(text: string): boolean {
   return /[\s,[({]:[a-z]/i.test(text);
 }

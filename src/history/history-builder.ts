@@ -11,21 +11,20 @@ import { completeBy, type Draft } from './pairing.ts';
 import { type HistoryEntry, inOrderOfTime, OrderProblem } from './time-order.ts';
 import { type Moment, momentOf, Timescale } from './times.ts';
 
-/** A place in a file. Lines and columns count from 1. */
+/** A location in a file. Lines and columns are one-based. */
 export interface FilePlace {
   readonly line: number;
   readonly column?: number;
 }
 
-/** The operations of a file that were not returned earlier, and warnings about its oddities. */
+/** A file's remaining operations, plus warnings about anything unusual in the file. */
 export interface ReadHistory {
   readonly operations: readonly Operation[];
   readonly warnings: readonly string[];
 }
 
 /**
- * The error for a file whose operations turn out not to be ordered by time, after some were already returned. The file must then be read again
- * as a whole.
+ * Thrown when a file turns out not to be in time order after some of its operations have already been returned. The whole file must then be reread.
  */
 export class OutOfOrder extends Error {
   override readonly name = 'OutOfOrder';
@@ -39,24 +38,25 @@ interface ForeignFields {
 const enoughLines = 1000;
 
 /**
- * Builds a history from the operations of a file in any format. Operations are ordered by time, or by line if the file has no times.
- * Without `process`, all lines belong to one client; without `f`, operations are transactions. See docs/history-format.md for all rules.
+ * Builds a history from a file's operations, regardless of the file's format. Operations are ordered by time, or by line if the file has no
+ * timestamps. If `process` is absent, all lines belong to one client. If `f` is absent, operations are transactions. See docs/history-format.md for
+ * the full rules.
  *
- * Throws a UsageError `bad-history` with the place and a remedy.
+ * On invalid input, throws a `bad-history` UsageError with the location and a remedy.
  */
 export class HistoryBuilder {
-  /** The line of each operation in the file, by the index of the operation. */
+  /** Maps each operation's index to its line in the file. */
   lines = new Lines();
   readonly names = new ForeignNames();
-  /** The unknown field names of this file, and the place of the first one. */
+  /** The unknown field names in this file, and the location of the first one. */
   #foreign: ForeignFields | null = null;
-  /** Whether the file may begin in the middle, with completions of earlier calls. */
+  /** Whether the file may start mid-history, with completions whose invocations are missing. */
   isPartial = false;
-  /** The greatest difference between the clocks of the machines that wrote the file. */
+  /** The maximum clock skew between the machines that wrote the file. */
   clockErrorNs = 0;
   /**
-   * Completions whose invocations are missing, because the file begins in the middle. They count as `info`. Their types are kept, in case the file has
-   * nothing but completions.
+   * Completions that have no invocation because the file starts mid-history. They are treated as `info`. Their original types are saved in case the
+   * file turns out to contain only completions.
    */
   readonly #ends = new Map<Draft, Draft['type']>();
   readonly #begun = new Set<unknown>();
@@ -66,28 +66,25 @@ export class HistoryBuilder {
   #operations: Draft[] = [];
   #count = 0;
   #isInOrder = true;
-  /**
-   * Whether the values may be pairs of a key and the actual value. This is only certain at the end of the file. Null until the first invocation
-   * of a client.
-   */
+  /** Whether the values might be `[key, value]` pairs. This cannot be confirmed until the end of the file. Null until the first client invocation. */
   #mayHaveKeys: boolean | null = null;
   #timescale: Timescale | null = null;
-  /** The `index` field of each operation; null if one of them has none. */
+  /** Each operation's `index` field, or null if any operation lacks one. */
   #ownIndices: Lines | null = new Lines();
   /** The first operation whose `index` field differs from its position. */
   #renumbered: { readonly own: unknown; readonly index: number } | null = null;
-  /** The indices of completions that were in the same object as their invocation. */
+  /** The indices of completions that shared an object with their invocation in the file. */
   readonly #joined = new Set<number>();
   #namesProcesses = false;
   #hasInvocations = false;
 
-  /** `remedy` is a part of error messages. It explains how an operation is written in the format of the file. */
+  /** `remedy` is included in error messages. It explains how to write an operation in the file's format. */
   constructor(file: string, remedy: string) {
     this.#file = file;
     this.#remedy = remedy;
   }
 
-  /** Adds the next operation of the file. */
+  /** Adds the next operation from the file. */
   take(fields: unknown, place: FilePlace): void {
     if (typeof fields !== 'object' || fields === null || Array.isArray(fields)) {
       throw this.bad(`expected an operation, found ${foreignText(fields)}`, place);
@@ -101,10 +98,7 @@ export class HistoryBuilder {
     else this.#takeCall(said, place);
   }
 
-  /**
-   * Returns the operations that were added since the last call. Before the end of the file, returns none if their order or their keys depend on
-   * the rest of the file.
-   */
+  /** Returns the operations added since the last call. Returns an empty list if their order or keys depend on the unread part of the file. */
   drain(): readonly Operation[] {
     if (!this.#isInOrder || this.#mayHaveKeys !== false) return [];
     const operations = this.#operations;
@@ -113,8 +107,8 @@ export class HistoryBuilder {
   }
 
   /**
-   * Returns the remaining operations. To be called after the last operation. `torn` is the start of an incomplete operation at the end of
-   * the file, or null.
+   * Returns the remaining operations. Call this after adding the last operation. `torn` is the location of an incomplete operation at the end of the
+   * file, or null if there is none.
    */
   end(torn: FilePlace | null): ReadHistory {
     const meant = this.names.meantByAll();
@@ -138,13 +132,13 @@ export class HistoryBuilder {
     };
   }
 
-  /** Creates an error with its place in the file. */
+  /** Creates an error that includes the file location. */
   bad(found: string, { line, column }: FilePlace, remedy = this.#remedy): UsageError {
     const where = column === undefined ? `line ${line}` : `line ${line}, column ${column}`;
     return new UsageError('bad-history', `${this.#file}, ${where}: ${found}`, { remedy });
   }
 
-  /** Whether the operation is already in our own format, so that its field names need no analysis. */
+  /** Whether the operation is already in the native format, in which case its field names need no analysis. */
   #isOwn(fields: Fields): boolean {
     const { index, type, value } = fields;
     if (index !== this.#count || this.#foreign !== null || this.names.renaming.size > 0) return false;
@@ -152,13 +146,13 @@ export class HistoryBuilder {
   }
 
   /**
-   * Renames foreign fields to ours. Returns null if a needed field seems to have another name. The file is then refused, after enough
-   * operations were read to list all such names.
+   * Renames foreign fields to their native names. Returns null if a required field appears under a different name. In that case the file is rejected,
+   * but only after reading enough operations to list all such names.
    */
   #inOurNames(fields: Fields, place: FilePlace): Fields | null {
     let said = this.names.renamed(fields);
-    // The fields are analyzed repeatedly, because the name of the operation tells which other fields are missing, and may itself only be
-    // recognized now.
+    // Analyze the fields repeatedly. The operation name determines which other fields are missing, and the name itself may only have been identified
+    // in the previous pass.
     for (let meant = this.names.meantBy(said); meant.size > 0; meant = this.names.meantBy(said)) {
       this.#foreign = { place, ...this.#foreign, meant: new Map([...(this.#foreign?.meant ?? []), ...meant]) };
       const known = this.names.renaming.size;
@@ -179,7 +173,7 @@ export class HistoryBuilder {
     return this.bad(`names that we do not know seem to stand for what is missing: ${found}`, place, remedy);
   }
 
-  /** Warnings about unusual things in the file that did not prevent it from being read. */
+  /** Warnings about irregularities that did not prevent the file from being read. */
   #oddities(): string[] {
     if (this.#timescale === null && this.#inOrder.isSuspiciouslySequential) {
       return [
@@ -207,13 +201,13 @@ export class HistoryBuilder {
       this.#ends.set(operation, operation.type);
       operation.type = 'info';
     }
-    // Some programs write the result of a completion into the field `result` instead of `value`.
+    // Some programs put a completion's result in `result` instead of `value`.
     if (fields['result'] !== undefined && operation.type !== 'invoke') operation.value = fields['result'];
     this.#setTime(operation, fields['time']);
     this.#add(operation, place, index);
   }
 
-  /** Adds a whole call, which the file describes in one object, as an invocation and a completion. */
+  /** Splits a call that the file records as a single object into an invocation and a completion, and adds both. */
   #takeCall(fields: Fields, place: FilePlace): void {
     const { start, end, type, value, result, error, version, process, index } = fields;
     const hasReturned = end !== undefined && end !== null;
@@ -221,14 +215,14 @@ export class HistoryBuilder {
     const invocation = operationOf({ ...said, type: 'invoke', error: null, version: null }, this.#count);
     this.#setTime(invocation, start);
     this.#add(invocation, place, index);
-    // A transaction may have the `result` null if its `value` is already complete, for instance because it only writes.
+    // A transaction's `result` may be null if its `value` is already complete, for example because it only writes.
     const isSaid = result !== undefined && (result !== null || said.f !== 'txn' || asksOnly(value));
     const answer = isSaid ? result : value;
-    // Some programs write an empty text into `error` if there was no error.
+    // Some programs set `error` to an empty string on success.
     const hasFailed = error !== undefined && error !== null && error !== '';
     const outcome = type ?? (hasReturned && !hasFailed ? 'ok' : 'info');
     const completion = operationOf({ ...said, type: outcome, value: answer, error, version }, this.#count);
-    // A call that never returned may take effect at any time after its start, so its completion gets the time of the start.
+    // A call that never returned may take effect at any time after it started, so its completion is stamped with the start time.
     this.#setTime(completion, hasReturned ? end : start);
     if ((completion.time as number) < (invocation.time as number)) {
       throw this.bad(
@@ -247,8 +241,8 @@ export class HistoryBuilder {
     }
     this.#joined.add(this.#count);
     this.#add(completion, place, index);
-    // Two calls count as overlapping if one ends at the time at which the other begins. The order of the lines cannot show that, so the
-    // operations are sorted at the end.
+    // Two calls count as overlapping if one ends exactly when the other starts. Line order cannot express that, so the operations are sorted at the
+    // end.
     if (this.#isInOrder) this.#leaveOrder();
   }
 
@@ -274,7 +268,7 @@ export class HistoryBuilder {
     operation.time = this.#timescale.nsOf(moment);
   }
 
-  /** Changes the unit of all times to seconds. The first time with a fraction shows that they are not nanoseconds. */
+  /** Reinterprets all timestamps as seconds. This happens at the first fractional timestamp, which shows that the unit is not nanoseconds. */
   #changeTimescale(moment: Moment): void {
     const before = this.#timescale as Timescale;
     if (this.#operations.length < this.#count) throw new OutOfOrder();
@@ -287,13 +281,13 @@ export class HistoryBuilder {
     }
   }
 
-  /** Notes that the file is not ordered by time. From now on, operations are only collected, and they are sorted at the end. */
+  /** Marks the file as not being in time order. From now on, operations are buffered and then sorted at the end. */
   #leaveOrder(): void {
     this.#isInOrder = false;
     if (this.#operations.length < this.#count) throw new OutOfOrder();
   }
 
-  /** Sorts the collected operations. Returns warnings. */
+  /** Sorts the buffered operations and returns any warnings. */
   #putInOrder(): string[] {
     const entries: HistoryEntry[] = [];
     for (const operation of this.#operations) {
@@ -326,8 +320,8 @@ export class HistoryBuilder {
   }
 
   /**
-   * Prepares the operations of a file that contains only completions. If the file names no processes, each completion gets its own process,
-   * because any two may come from different clients.
+   * Prepares the operations from a file that contains only completions. If the file does not specify processes, each completion gets its own process,
+   * because any two could come from different clients.
    */
   #answers(entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
     for (const { operation, line } of entries) {

@@ -2,9 +2,9 @@ import type { Operation } from './operation.ts';
 import { completeBy, type Draft } from './pairing.ts';
 
 /**
- * Checks whether a file can be used in the order of its lines: time never goes back, each process has one pending call, and completions match
- * their invocations. The nemesis is exempt, because it may inject several faults at once. Notes, which are `info` operations without an
- * invocation, are exempt as well.
+ * Checks whether a file can be processed in line order: time never goes backwards, each process has at most one pending call, and completions match
+ * their invocations. The nemesis is exempt, because it may inject several faults concurrently. Notes (`info` operations with no invocation) are also
+ * exempt.
  */
 export class OrderCheck {
   readonly #underWay = new Map<Operation['process'], Draft | null>();
@@ -16,27 +16,27 @@ export class OrderCheck {
   #meets = false;
 
   /**
-   * Whether there are several processes whose calls never overlapped. This is rare, unless a program writes both the invocation and the
-   * completion of a call when the call returns.
+   * Whether the file has several processes but no overlapping calls. This is rare unless the program logs both the invocation and the completion when
+   * a call returns.
    */
   get isSuspiciouslySequential(): boolean {
     return !this.#overlaps && this.#calls >= enoughCalls && this.#underWay.size > 1;
   }
 
   /**
-   * Whether no calls overlapped, although some began at the very time at which another one ended. If a program writes both lines of a call when
-   * the call returns, the true order of such calls is unknown.
+   * Whether no calls overlapped, but at least one started exactly when another ended. If the program logs both lines when a call returns, the true
+   * order of those calls is unknown.
    */
   get isSequentialByLinesOnly(): boolean {
     return !this.#overlaps && this.#meets;
   }
 
-  /** Sets the time of the last operation again, after the unit of all times has changed. */
+  /** Updates the last operation's timestamp after the time unit has changed. */
   changeTime(last: number): void {
     this.#time = last;
   }
 
-  /** Checks the next operation, and copies missing fields from an invocation to its completion. */
+  /** Checks the next operation. If it is a completion, also fills in its missing fields from the invocation. */
   take(operation: Draft): boolean {
     const { time, process, type } = operation;
     if (time !== undefined) {
@@ -60,7 +60,7 @@ export class OrderCheck {
     }
     this.#open--;
     this.#lastCompletion = operation;
-    // A process usually makes no more calls after `info`, so it is forgotten.
+    // A process usually makes no further calls after `info`, so stop tracking it.
     if (type === 'info') this.#underWay.delete(process);
     else this.#underWay.set(process, null);
     return completeBy(invocation, operation) === null;

@@ -1,12 +1,12 @@
 import { type Operation, type Pair, pairOperations } from './operation.ts';
 
 /**
- * Separates keys from values. Jepsen's `independent` workloads write `[k v]` for the value `v`.
+ * Splits keys from values. Jepsen's `independent` workloads record the value `v` for key `k` as `[k v]`.
  *
- * A history has keys if the values of all clients are pairs. Reads and cas make this clear: without keys, a read has no value when it
- * begins, and a cas has a pair of values instead of a key and a pair. A successful completion must repeat its key.
+ * A history is keyed if all client values are pairs. Reads and cas operations make this unambiguous: in an unkeyed history, a read is invoked with no
+ * value, and a cas has a pair of values rather than a key and a pair. A successful completion must repeat its key.
  *
- * `isWhole`: the file has one object per call. Its result need not repeat the key if reads begin with `[k nil]`.
+ * `isWhole` indicates that the file has one object per call. In such a file, results may omit the key if reads are invoked with `[k nil]`.
  */
 export function splitIndependentKeys(operations: readonly Operation[], isWhole: boolean): readonly Operation[] {
   const pairs = pairOperations(operations).filter(({ invocation }) => invocation.process !== 'nemesis');
@@ -25,10 +25,7 @@ export function splitIndependentKeys(operations: readonly Operation[], isWhole: 
 
 type Tuple = readonly [key: string | number, value: unknown];
 
-/**
- * Whether the value of an invocation may be a pair of a key and the actual value. In most histories, the first invocation already shows that
- * there are no keys.
- */
+/** Whether an invocation's value might be a `[key, value]` pair. In most histories, the first invocation is enough to rule out keys. */
 export function mayHaveKeys({ f, key, value }: Operation): boolean {
   if (key !== undefined || !isTuple(value)) return false;
   return f !== 'cas' || (Array.isArray(value[1]) && value[1].length === 2);

@@ -3,9 +3,9 @@ import { EdnError, type EdnValue } from './edn-values.ts';
 import { HistoryBuilder, type ReadHistory } from './history-builder.ts';
 
 /**
- * Parses Jepsen's `history.txt`, whose lines contain process, type, f, value and sometimes an error, separated by tabs. Also parses its
- * log, in which such lines follow a prefix like `INFO [jepsen worker 0] jepsen.util: `. Other lines are skipped with a warning. In the logs
- * of Porcupine's tests, a completion may have an error such as `:timed-out` in place of a value.
+ * Parses Jepsen's `history.txt`. Each line contains a tab-separated process, type, f, value and optional error. Also parses Jepsen's log, where the
+ * same lines have a prefix such as `INFO [jepsen worker 0] jepsen.util: `. Other lines are skipped with a warning. In Porcupine's test logs, a
+ * completion may have an error such as `:timed-out` in place of a value.
  */
 export class JepsenLinesParser {
   readonly #file: string;
@@ -19,7 +19,7 @@ export class JepsenLinesParser {
     this.history = new HistoryBuilder(file, remedy);
   }
 
-  /** Parses the next line, without its line break. */
+  /** Parses the next line, which must not include its line break. */
   line(text: string): void {
     this.#line++;
     if (text.trim() === '') return;
@@ -40,7 +40,7 @@ export class JepsenLinesParser {
     );
   }
 
-  /** Returns the remaining operations. To be called after the last line. */
+  /** Returns the remaining operations. Call this after the last line. */
   end(): ReadHistory {
     if (this.#count === 0) throw this.history.bad('no line of the file is an operation', { line: this.#line });
     const { operations, warnings } = this.history.end(null);
@@ -50,7 +50,7 @@ export class JepsenLinesParser {
   }
 
   #outcomeOf(process: string, type: string, value: string, error: string | undefined): Record<string, unknown> {
-    // The value of a nemesis operation is free text and is not parsed.
+    // A nemesis operation's value is free text, so do not parse it.
     if (process === ':nemesis') return { value };
     const isError = error === undefined && (type === 'fail' || type === 'info') && value.startsWith(':');
     if (isError) return { error: value.slice(1) };
@@ -68,7 +68,7 @@ export class JepsenLinesParser {
   }
 }
 
-/** Parses the error of a completion. Jepsen prints texts in errors without quotes, so a text that is not valid EDN is returned unchanged. */
+/** Parses a completion's error. Jepsen prints error strings without quotes, so anything that is not valid EDN is returned unchanged. */
 function errorIn(text: string): EdnValue {
   try {
     return parseEdn(text);

@@ -1,10 +1,10 @@
-/** The maximum depth of lists and objects within each other. No real history reaches it, and writing deeper values could overflow the stack. */
+/** The maximum nesting depth for arrays and objects. No real history reaches it, and serializing deeper values could overflow the stack. */
 export const deepestNesting = 1000;
 
 /** Thrown for valid JSON that is nested too deeply. */
 export class TooDeep extends Error {
   override readonly name = 'TooDeep';
-  /** The column at which the nesting becomes too deep, from 1 on. */
+  /** The one-based column at which the nesting limit is exceeded. */
   readonly column: number;
 
   constructor(column: number) {
@@ -13,7 +13,7 @@ export class TooDeep extends Error {
   }
 }
 
-/** Parses JSON. Integers beyond 2^53 become bigints, so that different integers stay different. Throws a SyntaxError or TooDeep. */
+/** Parses JSON. Integers beyond 2^53 become bigints, so distinct integers remain distinct. Throws a SyntaxError or TooDeep. */
 export function parseJson(text: string): unknown {
   if (text.length > deepestNesting) checkDepth(text);
   const value: unknown = JSON.parse(text);
@@ -22,12 +22,12 @@ export function parseJson(text: string): unknown {
   return longs === null ? value : JSON.parse(longs.text, (_, part) => unmarked(part, longs.mark));
 }
 
-/** The smallest number of digits of an integer beyond 2^53. */
+/** The minimum number of digits in an integer beyond 2^53. */
 const manyDigits = 16;
 
 /**
- * Whether the text contains at least 16 digits in a row. Checking every sixteenth character first is fast, because such a row always includes
- * one of them.
+ * Whether the text contains at least 16 consecutive digits. For speed, only every 16th character is checked first, since any such sequence must
+ * include one of those characters.
  */
 function hasManyDigits(text: string): boolean {
   for (let at = manyDigits - 1; at < text.length; at += manyDigits) {
@@ -63,7 +63,7 @@ function checkDepth(text: string): void {
   }
 }
 
-/** Whether the text has more than `count` opening brackets. Only such a text can be nested too deeply, so most texts need no closer look. */
+/** Whether the text has more than `count` opening brackets. Text with fewer cannot be nested too deeply, so most inputs skip the full check. */
 function hasMoreThan(text: string, count: number): boolean {
   let found = 0;
   for (const bracket of '[{') {
@@ -72,7 +72,7 @@ function hasMoreThan(text: string, count: number): boolean {
   return found > count;
 }
 
-/** The position of the closing quote of the string that begins at `start`. */
+/** The offset of the closing quote for the string that begins at `start`. */
 function endOfString(text: string, start: number): number {
   for (let at = start + 1; at < text.length; at++) {
     if (text[at] === '"') return at;
@@ -81,7 +81,7 @@ function endOfString(text: string, start: number): number {
   return text.length;
 }
 
-/** Replaces long integers in a JSON text by strings with a unique mark. Returns null if there are none. */
+/** Replaces long integers in JSON text with strings that carry a unique prefix. Returns null if there are no long integers. */
 function markLongs(text: string): { readonly text: string; readonly mark: string } | null {
   let mark = '#';
   while (text.includes(`"${mark}`)) mark += '#';
@@ -94,7 +94,7 @@ function markLongs(text: string): { readonly text: string; readonly mark: string
   return found ? { text: marked, mark } : null;
 }
 
-/** Matches strings, in order to skip them, and integers with sixteen digits or more. */
+/** Matches integers with 16 or more digits. Also matches strings, so that their contents are skipped. */
 const stringsAndLongs = /"(?:[^"\\]|\\.)*"|(?<![\d.eE+-])(-?\d{16,})(?![\d.eE])/g;
 
 function unmarked(value: unknown, mark: string): unknown {
@@ -108,7 +108,7 @@ export function formatJson(value: unknown): string {
   try {
     return JSON.stringify(value);
   } catch (thrown) {
-    // `JSON.stringify` throws a TypeError for a bigint. Calling it first is faster than searching each value for bigints.
+    // `JSON.stringify` throws a TypeError on a bigint. Trying it first is faster than scanning every value for bigints.
     if (thrown instanceof TypeError) return exactJson(value);
     throw thrown;
   }

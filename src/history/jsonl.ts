@@ -10,7 +10,7 @@ export class JsonlParser {
   readonly #file: string;
   readonly history: HistoryBuilder;
   #line = 0;
-  /** The error for a line that may be incomplete. It is thrown if another line follows, because only the last line of a file may be incomplete. */
+  /** The parse error for a line that may be truncated. It is thrown if another line follows, because only the last line may be truncated. */
   #torn: UsageError | null = null;
 
   constructor(file: string) {
@@ -18,7 +18,7 @@ export class JsonlParser {
     this.history = new HistoryBuilder(file, remedy);
   }
 
-  /** Parses the next line, without its line break. */
+  /** Parses the next line, which must not include its line break. */
   line(text: string): void {
     this.#line++;
     if (text.trim() === '') return;
@@ -27,7 +27,7 @@ export class JsonlParser {
     if (parsed !== undefined) this.history.take(parsed, { line: this.#line });
   }
 
-  /** Returns the remaining operations. To be called after the last line. */
+  /** Returns the remaining operations. Call this after the last line. */
   end(): ReadHistory {
     const { operations, warnings } = this.history.end(null);
     if (this.#torn === null) return { operations, warnings };
@@ -35,7 +35,7 @@ export class JsonlParser {
     return { operations, warnings: [...warnings, warning] };
   }
 
-  /** Parses a line. Returns undefined if it may be an incomplete last line. */
+  /** Parses a line. Returns undefined if it could be a truncated last line. */
   #parse(text: string): unknown {
     try {
       return parseJson(text);
@@ -48,7 +48,7 @@ export class JsonlParser {
       if (/^\s*\{\s*'/.test(text))
         throw this.history.bad('not JSON, but an object as Python prints it', place, ofPython);
       const error = this.history.bad(`not JSON: ${message}`, place);
-      // After a crash, the last line may be cut off or consist of zero bytes. Anything else is an error.
+      // After a crash, the last line may be truncated or filled with NUL bytes. Anything else is an error.
       if (!/^\s*(?:\{\s*(?:"|$)|\0)/.test(text)) throw error;
       this.#torn = error;
       return undefined;

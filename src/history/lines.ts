@@ -1,11 +1,11 @@
 import { smallest } from '../base/binary-search.ts';
-/** Stores the line number of each operation. This needs little memory if most lines contain one operation. */
+/** Stores each operation's line number. Uses little memory when most lines contain exactly one operation. */
 export class Lines {
-  /** The indices of the operations at which the difference between line number and index changes. `#distances` contains the new differences. */
+  /** The operation indices at which the offset between line number and index changes. `#distances` holds the corresponding offsets. */
   readonly #firsts: number[] = [];
   readonly #distances: number[] = [];
 
-  /** Notes the line of an operation. Must be called in the order of the indices. */
+  /** Records an operation's line number. Must be called in index order. */
   add(index: number, line: number): void {
     if (this.#distances.at(-1) === line - index) return;
     this.#firsts.push(index);

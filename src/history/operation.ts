@@ -1,44 +1,42 @@
 import { UsageError } from '../base/errors.ts';
 
 /**
- * The type of an operation, with Jepsen's names. `invoke` begins a call. `ok` and `fail` end it: `fail` means that it certainly had no
- * effect. After `info` it may have had an effect, or may still have one later.
+ * An operation's type, using Jepsen's names. `invoke` starts a call, and `ok` or `fail` ends it. `fail` means that the call definitely had no effect.
+ * `info` means that it may have taken effect, or may still do so later.
  */
 export type OperationType = 'invoke' | 'ok' | 'fail' | 'info';
 
 export interface OperationError {
-  /** A stable code for programs, such as `timeout`. */
+  /** A stable, machine-readable code, such as `timeout`. */
   readonly code: string;
   readonly message: string;
 }
 
 export interface Operation {
-  /** The position of the operation in the history, from 0 on without gaps. */
+  /** The operation's zero-based position in the history. Indexes have no gaps. */
   readonly index: number;
-  /** Nanoseconds since the start of the run. Some foreign files have no times. */
+  /** Nanoseconds since the start of the run. Some files from other tools have no timestamps. */
   readonly time?: number;
   readonly type: OperationType;
-  /** The number or name of the client, or `nemesis`. */
+  /** The client's number or name, or `nemesis`. */
   readonly process: number | string;
-  /** The name of the operation, which the workload defines: `broadcast`, `read`, `start-partition`, ... */
+  /** The operation name, as defined by the workload: `broadcast`, `read`, `start-partition`, ... */
   readonly f: string;
   readonly key?: string | number;
   readonly value?: unknown;
   readonly error?: OperationError;
   /** The node that received the request. */
   readonly node?: string;
-  /** The version that the database assigned to the writes of a transaction. Larger versions are later. */
+  /** The version that the database assigned to a transaction's writes. Higher versions are newer. */
   readonly version?: number | bigint | string;
   readonly recorded?: RecordedPlace;
-  /**
-   * Marks a read after which no replica may be behind, because the system had enough time to synchronize. This field comes from Maelstrom.
-   */
+  /** Marks a final read, made after the system has had time to converge, so no replica may still be behind. This field comes from Maelstrom. */
   readonly final?: true;
 }
 
 /**
- * The position of an event in the file. It is kept if events are reordered because the clocks of several machines may differ (`--clock-error`).
- * The order of these positions is reliable among events of one process, and among events of one node.
+ * An event's original position in the file. It is retained when events are reordered to allow for clock skew (`--clock-error`). The original order is
+ * reliable within a single process and within a single node.
  */
 export interface RecordedPlace {
   readonly place: number;
@@ -46,23 +44,20 @@ export interface RecordedPlace {
   readonly node?: string;
 }
 
-/**
- * The position of an operation in the file. It is equal to the index of the operation, unless operations were reordered because clocks may
- * differ.
- */
+/** An operation's original position in the file. This equals its index unless operations were reordered to allow for clock skew. */
 export function recordedPlaceOf({ index, recorded }: Operation): number {
   return recorded?.place ?? index;
 }
 
-/** The client that made a call. If clocks may differ, calls of one client can have different processes. */
+/** The client that made a call. When allowing for clock skew, one client's calls may be spread across several processes. */
 export function sessionOf({ process, recorded }: Operation): Operation['process'] {
   return recorded?.process ?? process;
 }
 
-/** An operation before it gets its index and time. */
+/** An operation that has not yet been assigned an index and a time. */
 export type NewOperation = Omit<Operation, 'index' | 'time'>;
 
-/** An operation that a checker cannot judge. `takeHistory` adds the line of the file to the message. */
+/** Thrown for an operation that a checker cannot judge. `takeHistory` adds the line number to the message. */
 export class RefusedOperation extends UsageError {
   /** The index of the operation. */
   readonly index: number;
@@ -73,27 +68,27 @@ export class RefusedOperation extends UsageError {
   }
 }
 
-/** The messages that a node has delivered, in order, beginning at position `from`. */
+/** The messages that a node has delivered, in order, starting at position `from`. */
 export interface DeliveriesValue {
   readonly node: string;
-  /** The number of times that the node had been started, from 1. */
+  /** The node's boot count, starting at 1. */
   readonly boot: number;
   readonly from: number;
   readonly messages: readonly string[];
-  /** The last position covered by a snapshot, if the node has replaced deliveries by one. */
+  /** The last position covered by a snapshot, if the node has replaced deliveries with a snapshot. */
   readonly snapshot?: number;
 }
 
 /** The value of a successful broadcast. */
 export interface BroadcastValue {
   readonly message: string;
-  /** The position of the message among all delivered ones, from 1 without gaps. It is equal on all nodes. */
+  /** The message's position in the delivery order. Positions are one-based, have no gaps and are the same on all nodes. */
   readonly position: number;
 }
 
 /**
- * An invocation and its completion. The completion is null if the history has none, so the call may or may not have taken effect. If a history
- * has only completions, each completion also takes the place of its invocation.
+ * An invocation and its completion. If the history has no completion for the call, `completion` is null and the call may or may not have taken
+ * effect. In a history that contains only completions, each completion doubles as its own invocation.
  */
 export interface Pair {
   readonly invocation: Operation;
@@ -101,12 +96,12 @@ export interface Pair {
 }
 
 /**
- * Pairs invocations with completions, in the order of the invocations. A client has one pending call at a time. The nemesis may have
- * several, which differ in `f` or in the `fault` of their values. An `info` without an invocation is a note and belongs to no pair.
+ * Pairs invocations with completions, in invocation order. A client has at most one pending call. The nemesis may have several, distinguished by `f`
+ * or by the `fault` field in their values. An `info` with no invocation is a note and is not paired.
  */
 export function pairOperations(history: readonly Operation[]): Pair[] {
   const pairs: { readonly invocation: Operation; completion: Operation | null }[] = [];
-  /** The last pair of each process. It is pending until it has a completion. */
+  /** Each process's most recent pair. A pair is pending until it has a completion. */
   const last = new Map<number | string, (typeof pairs)[number]>();
   for (const operation of history) {
     const { process } = operation;
@@ -124,7 +119,7 @@ export function pairOperations(history: readonly Operation[]): Pair[] {
   return pairs;
 }
 
-/** The calls of clients, in the order of their invocations. */
+/** The client calls, in invocation order. */
 export function clientPairs(history: readonly Operation[]): Pair[] {
   return pairOperations(history).filter(({ invocation }) => invocation.process !== 'nemesis');
 }

@@ -4,11 +4,11 @@ import type { FilePlace, ReadHistory } from './history-builder.ts';
 import { parseJson } from './json.ts';
 
 /**
- * Parses OpenTelemetry spans (OTLP in JSON). Each span is a call, and its attributes are the fields. Spans without key, value and result
- * are skipped. A span with an error may have taken effect.
+ * Parses OpenTelemetry spans (JSON-encoded OTLP). Each span is a call, and its attributes are the call's fields. Spans with no key, value or result
+ * are skipped. A span with an error may still have taken effect.
  */
 export class OtlpParser extends JsonHistoryParser {
-  /** Spans that are skipped because they describe no operation. Only the first ones are kept, for error messages. */
+  /** Spans that were skipped because they do not describe an operation. Only the earliest ones are kept, for use in error messages. */
   readonly #others: Fields[] = [];
   #passedOver = 0;
   #calls = 0;
@@ -27,7 +27,7 @@ export class OtlpParser extends JsonHistoryParser {
 
   override end(): ReadHistory {
     if (this.#calls === 0) {
-      // Throws an error that lists the attributes of the skipped spans, if their names resemble our field names.
+      // If the skipped spans have attributes that resemble native field names, this throws an error that lists them.
       for (const fields of this.#others) this.history.take(fields, { line: 1 });
       super.end();
       const names = new Set(this.#others.flatMap((fields) => Object.keys(fields)));
@@ -73,7 +73,7 @@ function attributesOf(holder: unknown): Fields {
   return Object.fromEntries(listOf(holder, 'attributes').map(({ key, value }) => [key, attributeValue(value)]));
 }
 
-/** The value of an attribute such as `{"intValue": "5"}`. Attributes cannot contain nested lists, so these are written as JSON text. */
+/** Decodes an attribute value such as `{"intValue": "5"}`. Attributes cannot contain nested lists, so such lists are encoded as JSON strings. */
 function attributeValue(value: unknown): unknown {
   const [kind, held] = Object.entries(recordOf(value))[0] ?? [];
   switch (kind) {

@@ -2,16 +2,10 @@ import { foreignText } from './foreign-values.ts';
 import { withoutBigints } from './json.ts';
 import type { Operation } from './operation.ts';
 
-/**
- * An operation whose fields can still be changed. In a completion, `key` may be missing and `f` may be empty until they are copied from the
- * invocation.
- */
+/** A mutable operation. A completion's `key` may be missing and its `f` may be empty until they are copied from the invocation. */
 export type Draft = { -readonly [Field in keyof Operation]: Operation[Field] };
 
-/**
- * Copies missing fields from an invocation to its completion. If the two do not belong together, returns a description of the difference,
- * otherwise null.
- */
+/** Copies missing fields from an invocation to its completion. Returns null if the two match, or a description of the mismatch otherwise. */
 export function completeBy(invocation: Draft, completion: Draft): string | null {
   if (completion.f === '') completion.f = invocation.f;
   else if (completion.f !== invocation.f) return `"${completion.f}" completes "${invocation.f}"`;
@@ -23,12 +17,12 @@ export function completeBy(invocation: Draft, completion: Draft): string | null 
   }
   const mismatch = transactionMismatch(invocation.value, completion.value);
   if (mismatch === null || completion.type === 'ok') return mismatch;
-  // The value of an unsuccessful completion may be incomplete, so it is replaced by the value of the invocation.
+  // An unsuccessful completion's value may be incomplete, so use the invocation's value instead.
   completion.value = invocation.value;
   return null;
 }
 
-/** Describes how a completed transaction differs from the requested one; null if only the results of reads do. */
+/** Describes how a completed transaction differs from the requested one. Returns null if they differ only in their read results. */
 function transactionMismatch(asked: unknown, done: unknown): string | null {
   if (!isTransaction(asked) || !isTransaction(done)) return null;
   if (asked.length !== done.length) {

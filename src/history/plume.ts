@@ -2,18 +2,18 @@ import type { FilePlace, ReadHistory } from './history-builder.ts';
 import { HistoryBuilder } from './history-builder.ts';
 
 /**
- * Parses the text format of research on isolation levels (Plume, PolySI, AWDIT). Each line is `r(key,value,session,transaction)` or
- * `w(...)`. Transaction -1 contains the writes of all aborted transactions.
+ * Parses the text format used in research on isolation levels (Plume, PolySI, AWDIT). Each line is `r(key,value,session,transaction)` or `w(...)`.
+ * Transaction -1 holds the writes from all aborted transactions.
  *
- * In a variant, lines are `r key value`, `---` separates transactions and `===` separates sessions. The transactions of a session are in
- * order. Each key begins with 0.
+ * In a variant of the format, lines have the form `r key value`, `---` separates transactions and `===` separates sessions. Each session's
+ * transactions are listed in order. Every key has the initial value 0.
  */
 export class PlumeParser {
   readonly history: HistoryBuilder;
   readonly #transactions = new Map<string, Transaction>();
   readonly #written = new Set<string>();
   #line = 0;
-  /** Current session of the variant without numbers. */
+  /** The current session, for the format variant that has no session numbers. */
   #session = 0;
   #transaction = 0;
 
@@ -21,7 +21,7 @@ export class PlumeParser {
     this.history = new HistoryBuilder(file, remedy);
   }
 
-  /** Parses the next line, without its line break. */
+  /** Parses the next line, which must not include its line break. */
   line(text: string): void {
     const place = { line: ++this.#line };
     const said = text.trim();
@@ -46,7 +46,7 @@ export class PlumeParser {
     else known.accesses.push(access);
   }
 
-  /** Returns the remaining operations. To be called after the last line. */
+  /** Returns the remaining operations. Call this after the last line. */
   end(): ReadHistory {
     for (const { session, isAborted, accesses, place } of this.#transactions.values()) {
       const value = accesses.map(([f, key, found]) => {

@@ -12,29 +12,29 @@ import { OtlpParser } from './otlp.ts';
 import { PlumeParser } from './plume.ts';
 import { Source } from './source.ts';
 
-/** A history that is read from its file while the operations are consumed. They can be consumed once. */
+/** A history that is read lazily from its file. The operations can be iterated only once. */
 export interface HistoryStream {
   readonly format: HistoryFormat;
   readonly operations: Iterable<Operation>;
-  /** The line of a consumed operation, by its index. Lines count from 1. */
+  /** Returns the one-based line number of an already consumed operation, given its index. */
   readonly lineOf: (index: number) => number;
 }
 
-/** Facts about a file that it does not contain itself. */
+/** Information needed to interpret a file that is not stored in the file itself. */
 export interface FileMeaning {
   readonly renaming?: Renaming;
   /** Whether the beginning of the history may be missing. */
   readonly isPartial?: boolean;
-  /** The greatest difference between the clocks of the machines that wrote the file. */
+  /** The maximum clock skew between the machines that wrote the file. */
   readonly clockErrorNs?: number;
 }
 
-/** A complete history and the format of its file. */
+/** A complete history and its file format. */
 export interface ReadFile extends ReadHistory {
   readonly format: HistoryFormat;
 }
 
-/** Reads a complete history, by the same rules as `takeHistory`. */
+/** Reads a complete history, following the same rules as `takeHistory`. */
 export function readHistory(path: string, format: HistoryFormat | 'auto' = 'auto', meaning?: FileMeaning): ReadFile {
   const source = new Source(path);
   try {
@@ -46,11 +46,11 @@ export function readHistory(path: string, format: HistoryFormat | 'auto' = 'auto
 }
 
 /**
- * Opens a history and passes it to `take`. Only a part of the file is in memory at a time. If the operations turn out not to be ordered by
- * time, the file is read again as a whole, and `take` is called a second time with sorted operations. The first result is dropped.
+ * Opens a history and streams it to `take`, keeping only part of the file in memory at a time. If the operations turn out not to be in time order,
+ * the first result is discarded. The whole file is then reread, and `take` is called again with the sorted operations.
  *
- * `warn` receives the oddities of the file at the end. Throws a UsageError, perhaps only while `take` runs: `no-history` if the file cannot
- * be read, `bad-history` if it is not a history. The line of the file is added to a RefusedOperation thrown by `take`.
+ * Once the file has been read, `warn` is called for each irregularity. Throws a UsageError, possibly from within `take`: `no-history` if the file
+ * cannot be read, or `bad-history` if it is not a valid history. If `take` throws a RefusedOperation, the line number is added to the error.
  */
 export function takeHistory<T>(
   path: string,
@@ -91,11 +91,11 @@ const enoughToSniffBytes = 1 << 16;
 /** One pass through a file. */
 class Reading {
   readonly format: HistoryFormat;
-  /** Whether operations were already returned when the file turned out not to be ordered by time. */
+  /** Whether the file turned out not to be in time order after some operations had already been returned. */
   isOutOfOrder = false;
   readonly #path: string;
   readonly #parser: Parser;
-  /** An iterable that reads the file. Each step reads one piece of the file and passes it to the parser. */
+  /** Each iteration reads one chunk of the file and passes it to the parser. */
   readonly #pieces: Iterable<void>;
 
   constructor(source: Source, format: HistoryFormat | 'auto', meaning: FileMeaning = {}) {
@@ -148,7 +148,7 @@ class Reading {
     return this.#parser.end();
   }
 
-  /** Adds the path of the file and the line of the operation to the error of a checker. */
+  /** Adds the file path and the operation's line number to a checker's error. */
   located(thrown: unknown): unknown {
     if (!(thrown instanceof RefusedOperation)) return thrown;
     const { code, message, remedy, index } = thrown;

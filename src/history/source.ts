@@ -3,14 +3,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { asChaosError, UsageError } from '../base/errors.ts';
 
-/** Reads the bytes of a file, several times if necessary. A pipe can only be read once, so its bytes are copied to an unnamed temporary file. */
+/** Reads a file's bytes, more than once if necessary. A pipe can be read only once, so its contents are copied to an anonymous temporary file. */
 export class Source {
   readonly path: string;
   readonly #file: number;
-  /** The copy of a pipe's bytes; null for a regular file. */
+  /** The temporary copy of a pipe's contents. Null for a regular file. */
   readonly #copy: number | null;
 
-  /** Throws a UsageError `no-history` if the file cannot be read. */
+  /** Throws a `no-history` UsageError if the file cannot be read. */
   constructor(path: string) {
     this.path = path;
     this.#file = attempt(path, () => openSync(path, 'r'));
@@ -46,7 +46,7 @@ export class Source {
 
 const chunkBytes = 1 << 20;
 
-/** Creates a temporary file and deletes its name, so that the system removes it even after a crash. */
+/** Creates a temporary file and unlinks it, so that the OS reclaims it even after a crash. */
 function namelessFile(): number {
   const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-'));
   try {

@@ -2,17 +2,17 @@ import { addToList, entryOf } from '../base/multimap.ts';
 import type { Operation } from './operation.ts';
 import { completeBy, type Draft } from './pairing.ts';
 
-/** An operation and additional facts from its file. */
+/** An operation, plus metadata from the file it was read from. */
 export interface HistoryEntry {
   readonly operation: Draft;
   readonly line: number;
   /** The `index` field in the file, if there is one. */
   readonly index: number | undefined;
-  /** The invocation of a completion, if the file has both in one object. */
+  /** For a completion, the matching invocation, if the file records both in one object. */
   readonly invocation?: HistoryEntry;
 }
 
-/** An error in the order of operations, with the line of the file and a remedy. */
+/** An operation ordering error, with a line number and a remedy. */
 export class OrderProblem extends Error {
   readonly line: number;
   readonly remedy: string;
@@ -25,14 +25,14 @@ export class OrderProblem extends Error {
 }
 
 /**
- * Sorts operations by time and matches completions with invocations. The order of lines is not reliable, because many programs write both
- * lines of a call when it returns.
+ * Sorts operations by time and matches completions with invocations. Line order is unreliable, because many programs log both the invocation and the
+ * completion when a call returns.
  *
- * Clocks are coarse, so the order of two events with equal times is unknown. Calls of different processes that touch at such a moment count
- * as overlapping: invocations come before completions. The calls of one process stay in order, even within a moment. A list of events can
- * express this for one process per moment only, so calls of the others move to new processes, named `3#2`.
+ * Clocks are coarse, so events with equal timestamps have no known order. If calls from different processes meet at one timestamp, they count as
+ * overlapping: invocations sort before completions. Calls from the same process stay in order, even within a timestamp. A flat event list can
+ * preserve that order for only one process per timestamp, so the other processes' calls are moved to new processes with names such as `3#2`.
  *
- * `clockErrorNs` is the greatest difference between the clocks of several machines. Throws an OrderProblem.
+ * `clockErrorNs` is the maximum clock skew between machines. Throws an OrderProblem if the operations cannot be ordered.
  */
 export function inOrderOfTime(entries: readonly HistoryEntry[], clockErrorNs = 0): readonly HistoryEntry[] {
   const events = eventsOf(entries).sort((a, b) => a.moment - b.moment);
@@ -44,15 +44,15 @@ export function inOrderOfTime(entries: readonly HistoryEntry[], clockErrorNs = 0
   return ordered.map(({ entry }) => entry);
 }
 
-/** An operation with its time, or with its position if the file has no times. */
+/** An operation with its timestamp, or with its position if the file has no timestamps. */
 interface Event {
   readonly entry: HistoryEntry;
   readonly moment: number;
   readonly isInvocation: boolean;
   invocation: Event | null;
-  /** The position of the event among those of its process. Null if calls of the process overlap. */
+  /** The event's sequence number within its process. Null if the process has overlapping calls. */
   turn: number | null;
-  /** A number that distinguishes overlapping calls of one process. Each call gets the lowest free number, from 0 on. */
+  /** Distinguishes overlapping calls from the same process. Each call gets the lowest free lane, starting at 0. */
   lane: number;
 }
 
@@ -86,14 +86,14 @@ function isOfClient({ entry }: Event): boolean {
   return entry.operation.process !== 'nemesis';
 }
 
-/** Sorts operations without times by their `index` fields, if all have one. */
+/** Sorts untimed operations by their `index` fields, provided every operation has a unique one. */
 function inOrderOfIndex(entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
   const indices = new Set(entries.map(({ index }) => index));
   if (indices.has(undefined) || indices.size < entries.length) return entries;
   return entries.toSorted((a, b) => (a.index as number) - (b.index as number));
 }
 
-/** Groups events with equal times. */
+/** Groups events by timestamp. */
 function moments(events: readonly Event[]): Event[][] {
   const groups: Event[][] = [];
   let last: Event | undefined;
@@ -114,7 +114,7 @@ function byProcess(events: readonly Event[]): Map<Operation['process'], Event[]>
   return groups;
 }
 
-/** Matches the completions of one process with its invocations. If none of its calls overlap, also sets the position `turn` of each event. */
+/** Matches one process's completions with its invocations. If the process has no overlapping calls, also sets each event's `turn`. */
 function putInTurn(events: readonly Event[]): void {
   const calls = events.filter(({ invocation }) => invocation !== null).map((end) => [end.invocation as Event, end]);
   const ofCalls = new Set(calls.flat());
@@ -125,14 +125,14 @@ function putInTurn(events: readonly Event[]): void {
   for (const [turn, event] of inTurn.entries()) event.turn = turn;
 }
 
-/** The time of the invocation of a call if `end` is 0, or of its completion if `end` is 1. */
+/** A call's invocation time if `end` is 0, or its completion time if `end` is 1. */
 function momentOf(call: readonly Event[], end: 0 | 1): number {
   return (call[end] ?? (call[0] as Event)).moment;
 }
 
 /**
- * Matches invocations and completions of one process that are on separate lines, and returns them as calls. At equal times, invocations and
- * completions alternate.
+ * Pairs up one process's separately logged invocations and completions, and returns the resulting calls. Within a timestamp, invocations and
+ * completions are assumed to alternate.
  */
 function matched(events: readonly Event[]): Event[][] {
   const calls: Event[][] = [];
@@ -160,7 +160,7 @@ function matched(events: readonly Event[]): Event[][] {
 function match(open: Event | null, end: Event): void {
   const { operation, line } = end.entry;
   if (open === null) {
-    // An `info` without an invocation is a note, so it completes no call.
+    // An `info` with no invocation is a note and does not complete a call.
     if (operation.type === 'info') return;
     const what = operation.f === '' ? 'an operation' : `"${operation.f}"`;
     throw new OrderProblem(
@@ -180,7 +180,7 @@ function match(open: Event | null, end: Event): void {
   end.invocation = open;
 }
 
-/** Orders events that have the same time. Invocations come first and completions last, so that calls of different processes overlap. */
+/** Orders events that share a timestamp. Invocations go first and completions last, so that calls from different processes overlap. */
 function untied(events: Event[]): readonly Event[] {
   if (events.length === 1) return events;
   const kept = longestTurn(events);
@@ -190,8 +190,8 @@ function untied(events: Event[]): readonly Event[] {
 }
 
 /**
- * Returns the events of the process that ended a call and began another one at the same time. If there are several such processes, the one with
- * most events is chosen.
+ * Finds the process that completed one call and invoked another at the same timestamp, and returns its events. If several processes did, picks the
+ * one with the most events.
  */
 function longestTurn(events: readonly Event[]): ReadonlySet<Event> {
   let longest: readonly Event[] = [];
@@ -205,8 +205,8 @@ function longestTurn(events: readonly Event[]): ReadonlySet<Event> {
 }
 
 /**
- * Moves the start of each call back by the clock error, so that a call follows another only if it began later by more than this error.
- * Events keep their recorded positions, which are reliable on a single machine.
+ * Shifts each invocation earlier by the clock error, so that one call follows another only if the gap between them exceeds the error. Events retain
+ * their original positions, which are reliable within a single machine.
  */
 function withClockError(events: readonly Event[], errorNs: number): readonly Event[] {
   const clients = events.filter(isOfClient);
@@ -223,7 +223,7 @@ function withClockError(events: readonly Event[], errorNs: number): readonly Eve
   return events.toSorted((a, b) => momentOf(a) - momentOf(b) || Number(b.isInvocation) - Number(a.isInvocation));
 }
 
-/** Gives overlapping calls of one process different processes, so that each process has one call at a time. */
+/** Moves a process's overlapping calls to separate processes, so that each process has at most one call in flight. */
 function separate(events: readonly Event[]): void {
   const lanesOf = new Map<Operation['process'], boolean[]>();
   for (const event of events) {

@@ -1,7 +1,7 @@
-/** A time as it is in the file, in an unknown unit. All times of one file can be compared. */
+/** A timestamp as it appears in the file, in an unknown unit. Timestamps from the same file are comparable. */
 export type Moment = number | bigint;
 
-/** Parses a time: a number, digits, or ISO 8601 (UTC if it has no time zone). Returns null for anything else. */
+/** Parses a timestamp: a number, a numeric string or an ISO 8601 string (UTC unless it specifies a time zone). Returns null for anything else. */
 export function momentOf(time: unknown): Moment | null {
   if (typeof time === 'number') return Number.isFinite(time) ? time : null;
   if (typeof time === 'bigint') return time;
@@ -12,7 +12,7 @@ export function momentOf(time: unknown): Moment | null {
   return nanosecondsOfIso(text);
 }
 
-/** Nanoseconds since 1970; null if the text is not a date with a time. */
+/** Nanoseconds since the Unix epoch, or null if the text is not an ISO 8601 date and time. */
 function nanosecondsOfIso(text: string): bigint | null {
   const parts =
     /^(\d{4})-(\d\d)-(\d\d)[T ](\d\d):(\d\d)(?::(\d\d)(?:[.,](\d{1,9})\d*)?)?\s*(?:Z|([+-])(\d\d):?(\d\d)?)?$/i.exec(
@@ -26,7 +26,9 @@ function nanosecondsOfIso(text: string): bigint | null {
   return BigInt((minute - zone) * 60 + Number(seconds)) * 1_000_000_000n + BigInt(fraction.padEnd(9, '0'));
 }
 
-/** Days in the Gregorian calendar. Years begin in March here, so that a leap day is the last day of its year. */
+/**
+ * Days since the Unix epoch in the Gregorian calendar. The calculation starts each year in March, so that a leap day falls at the end of the year.
+ */
 function daysSince1970(year: number, month: number, day: number): number {
   const shifted = month > 2 ? year : year - 1;
   const leapDays = Math.floor(shifted / 4) - Math.floor(shifted / 100) + Math.floor(shifted / 400);
@@ -35,15 +37,15 @@ function daysSince1970(year: number, month: number, day: number): number {
 }
 
 /**
- * The unit of the times in a file. For times since 1970, their size tells the unit. Other times are seconds if they have fractions, and
- * otherwise nanoseconds as in Jepsen's histories.
+ * The time unit used by a file. For Unix timestamps, the unit is inferred from their magnitude. Other timestamps are taken as seconds if they are
+ * fractional, and otherwise as nanoseconds, as in Jepsen histories.
  */
 export class Timescale {
   readonly #originInFile: Moment;
   readonly #nsPerUnit: number;
   readonly #takesFractions: boolean;
 
-  /** `first` is the earliest known time of the file. The unit is derived from it. */
+  /** `first` is the earliest known timestamp in the file. The unit is inferred from it. */
   constructor(first: Moment, hasFractions = isFraction(first)) {
     const epoch = epochUnits.find(({ from, to, isWhole }) => first >= from && first < to && (isWhole || hasFractions));
     this.#originInFile = epoch !== undefined || first < 0 ? first : 0;
@@ -51,12 +53,12 @@ export class Timescale {
     this.#takesFractions = hasFractions || epoch !== undefined;
   }
 
-  /** Whether a time is possible in the assumed unit. Nanoseconds, for instance, have no fractions. */
+  /** Whether a timestamp is consistent with the assumed unit. For example, nanoseconds cannot be fractional. */
   fits(moment: Moment): boolean {
     return this.#takesFractions || !isFraction(moment);
   }
 
-  /** Converts a time to nanoseconds since the start of the history. */
+  /** Converts a timestamp to nanoseconds since the start of the history. */
   nsOf(moment: Moment): number {
     const since =
       typeof moment === 'number' && typeof this.#originInFile === 'number'
@@ -65,7 +67,7 @@ export class Timescale {
     return this.#nsPerUnit === 1 ? since : Math.round(since * this.#nsPerUnit);
   }
 
-  /** Converts nanoseconds since the start of the history to a time in the unit of the file. */
+  /** Converts nanoseconds since the start of the history to a timestamp in the file's unit. */
   momentAt(ns: number): number {
     return Number(this.#originInFile) + ns / this.#nsPerUnit;
   }
@@ -76,8 +78,8 @@ function isFraction(moment: Moment): boolean {
 }
 
 /**
- * The units of times since 1970. `from` and `to` are the numbers for the years 2017 and 2039 in each unit. Whole numbers do not count as
- * seconds, because they are more often nanoseconds since the start of a test.
+ * The possible units for Unix timestamps. `from` and `to` correspond to the years 2017 and 2039 in each unit. Integers are never taken as seconds,
+ * because integers in that range are more often nanoseconds since the start of a test.
  */
 const epochUnits = [
   { from: 1.5e9, to: 2.2e9, nsPerUnit: 1e9, isWhole: false },

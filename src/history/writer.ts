@@ -2,13 +2,13 @@ import type { Clock } from '../base/clock.ts';
 import { formatJson } from './json.ts';
 import type { NewOperation, Operation } from './operation.ts';
 
-/** Receives the text of a history. Throws if it cannot be stored. */
+/** Receives a serialized history. Throws if the text cannot be stored. */
 export interface HistorySink {
   append(text: string): void;
   close(): void;
 }
 
-/** Records a run: assigns an index and a time to each operation, writes it, and keeps it for the checkers. */
+/** Records a run's history. Each operation is assigned an index and a time, written to the sink and kept in memory for the checkers. */
 export class HistoryWriter {
   readonly #sink: HistorySink;
   readonly #clock: Clock;
@@ -16,7 +16,7 @@ export class HistoryWriter {
   readonly #operations: Operation[] = [];
   #time = 0;
 
-  /** `startNs` is the start of the run on `clock`. */
+  /** `startNs` is the run's start time according to `clock`. */
   constructor(sink: HistorySink, clock: Clock, startNs: number) {
     this.#sink = sink;
     this.#clock = clock;
@@ -28,9 +28,9 @@ export class HistoryWriter {
     return this.#operations;
   }
 
-  /** Records an operation with the current time. Its value must not be changed afterwards. */
+  /** Records an operation at the current time. The caller must not modify the operation's value afterwards. */
   append(operation: NewOperation): Operation {
-    // The time of a recorded operation never decreases, even if the clock goes back.
+    // Recorded times never decrease, even if the clock goes backwards.
     this.#time = Math.max(this.#time, this.#clock.nowNs() - this.#startNs);
     const recorded: Operation = { index: this.#operations.length, time: this.#time, ...operation };
     this.#operations.push(recorded);
@@ -43,7 +43,7 @@ export class HistoryWriter {
   }
 }
 
-/** The line of an operation in `history.jsonl`, including its line break. */
+/** Formats an operation as a line of `history.jsonl`, including the line break. */
 export function formatOperation(operation: Operation): string {
   const { index, time, type, process, f, key, value, error, node, version, final } = operation;
   return `${formatJson({ index, time, type, process, f, key, value, error, node, version, final })}\n`;

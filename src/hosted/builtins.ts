@@ -15,7 +15,7 @@ import type { HostedTimers } from './timers.ts';
 import { type HostedTls, hostedHttps, hostedTls } from './tls.ts';
 import { hostedZlib } from './zlib.ts';
 
-/** Names of Node's modules that only compute. Simulated programs get them unchanged. */
+/** Built-in Node modules that only perform computation. Simulated programs use them unmodified. */
 const harmless = new Set([
   ...['assert', 'assert/strict', 'async_hooks', 'buffer', 'constants', 'diagnostics_channel', 'events', 'path'],
   ...['path/posix', 'path/win32', 'punycode', 'querystring', 'readline', 'readline/promises', 'stream'],
@@ -23,7 +23,7 @@ const harmless = new Set([
   'vm',
 ]);
 
-/** The functions of some of Node's modules that a simulated program may call. Other functions of these modules throw an error. */
+/** The functions that simulated programs may call in otherwise unsupported Node modules. All other functions in these modules throw. */
 const allowedFunctions: Readonly<Record<string, readonly string[]>> = {
   worker_threads: ['getEnvironmentData', 'setEnvironmentData', 'markAsUncloneable', 'markAsUntransferable'],
   inspector: ['url'],
@@ -39,14 +39,14 @@ interface Parts {
   readonly process: NodeJS.Process;
   readonly timers: HostedTimers;
   readonly crypto: ModuleExports;
-  /** The package folder of the program. */
+  /** The program's package folder. */
   readonly folder: string;
   readonly requireFrom: (file: string) => NodeJS.Require;
 }
 
 /**
- * Returns a function that finds one of Node's own modules, as a simulated program gets it, by its name without `node:`. Each module is made when it
- * is first used.
+ * Returns a function that looks up a simulated program's version of a built-in Node module by name, without the `node:` prefix. Each module is
+ * created on first use.
  */
 export function hostedBuiltins(hosted: HostedProcess, parts: Parts): (name: string) => unknown {
   const { process, timers, crypto, folder, requireFrom } = parts;
@@ -99,7 +99,7 @@ function others(name: string): unknown {
   return harmless.has(name) ? module : refusedModule(name, module, allowedFunctions[name]);
 }
 
-/** Makes `node:os` for a simulated program. The processors and the memory that it reports are always the same. */
+/** Creates `node:os` for a simulated program. It reports fixed CPU and memory values. */
 function hostedSystem({ name, addresses }: HostedProcess, process: NodeJS.Process): ModuleExports {
   const address = addresses.addressOf(name) ?? '127.0.0.1';
   const network = { address, netmask: '255.255.0.0', family: 'IPv4', mac: '02:00:00:00:00:01', internal: false };

@@ -1,14 +1,15 @@
 type Constructor = new (...given: never[]) => object;
 
 /**
- * The object on which an old package has called a constructor, as in `net.Socket.call(this)`. The constructor of the base class initializes this
- * object instead of a new one. Null if the class was called with `new`.
+ * The `this` value of a legacy constructor call such as `net.Socket.call(this)`. The base class constructor initializes this object instead of
+ * creating a new one. Null if the class was called with `new`.
  */
 let adopted: object | null = null;
 
 /**
- * Returns a class that can also be called without `new`, as Node's classes can. Old packages call a class on their own objects:
- * `net.Socket.call(this)`. This works if the class extends the result of `adoptingClass`. Instances of `others` also count as instances of the class.
+ * Wraps a class so that it can also be called without `new`, like Node's own classes. Older packages rely on this for inheritance, as in
+ * `net.Socket.call(this)`. For that to work, the class must extend the result of `adoptingClass`. Instances of `others` also pass `instanceof` checks
+ * against the wrapper.
  */
 export function callableClass<Made extends Constructor>(made: Made, others: Constructor = made): Made {
   const isInstance = (thing: unknown): boolean => thing instanceof made || thing instanceof others;
@@ -17,17 +18,14 @@ export function callableClass<Made extends Constructor>(made: Made, others: Cons
       adopted = self instanceof target ? self : null;
       return Reflect.construct(target, given);
     },
-    // V8 makes a new hidden class for each instance if `new.target` is a proxy, and then each access to the fields of instances is slow.
+    // If `new.target` is a proxy, V8 creates a new hidden class for every instance, which makes property access slow.
     construct: (target, given, called) => Reflect.construct(target, given, called === callable ? target : called),
     get: (target, key) => (key === Symbol.hasInstance ? isInstance : Reflect.get(target, key)),
   });
   return callable;
 }
 
-/**
- * Returns a base class whose constructor can turn an existing object into an instance. `base` is one of Node's classes that are written as
- * functions.
- */
+/** Returns a base class whose constructor can initialize an existing object as an instance. `base` must be one of Node's function-style classes. */
 export function adoptingClass<Base extends Constructor>(base: Base): Base {
   return new Proxy(base, {
     construct: (target, given, called) => {

@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { HostedSocket } from './net-socket.ts';
 import { type HostedTimers, type Idler, IdleTimer } from './timers.ts';
 
-/** For each socket that Node's own code has made, such as a TLS socket, the simulated socket that carries its bytes. */
+/** Maps each socket created by Node itself, such as a TLS socket, to the underlying simulated socket. */
 const carriers = new WeakMap<object, HostedSocket>();
 
 const addressNames = [
@@ -15,15 +15,15 @@ export function carrierOf(socket: object): HostedSocket | null {
 }
 
 /**
- * Prepares a socket that Node's own code has made, such as a TLS socket. `carrier` is the simulated socket that carries its bytes. The socket gets
- * the addresses of the carrier, and a time-out in virtual time.
+ * Adapts a socket created by Node itself, such as a TLS socket. `carrier` is the underlying simulated socket. The adapted socket reports the
+ * carrier's addresses and times out in virtual time.
  */
 export function carry(socket: Socket, carrier: HostedSocket | null, timers: HostedTimers): void {
   if (carrierOf(socket) !== null) return;
   useIdleTimer(socket, carrier, timers);
   if (carrier === null) return;
   carriers.set(socket, carrier);
-  // The simulated socket stays open after the peer has ended its direction. Otherwise bytes that the program has not read yet would be lost.
+  // Keep the simulated socket open after the peer half-closes the connection. Otherwise any data the program has not yet read would be lost.
   carrier.allowHalfOpen = true;
   for (const name of addressNames)
     Object.defineProperty(socket, name, { get: () => carrier[name], configurable: true });
@@ -37,8 +37,8 @@ export function carry(socket: Socket, carrier: HostedSocket | null, timers: Host
 }
 
 /**
- * Gives an object that Node's own code has made, such as a TLS socket, a time-out in virtual time instead of real time. The time-out starts
- * again when `carrier`, the simulated socket that carries the object's bytes, sends or receives.
+ * Makes an object created by Node itself, such as a TLS socket, time out in virtual time instead of real time. The timeout resets whenever `carrier`,
+ * the underlying simulated socket, sends or receives data.
  */
 export function useIdleTimer(
   owner: Idler & { setTimeout(delayMs: number, done?: () => void): unknown },

@@ -5,15 +5,15 @@ import { refusedModule, refuseOthers } from './not-simulated.ts';
 import { type ModuleExports, replacedModule, setOwn } from './replaced-module.ts';
 import { fileError } from './system-error.ts';
 
-/** Functions of the real `process` that a program may call, because they do nothing to the real machine. */
+/** Methods of the real `process` that programs may call, because they have no effect on the real machine. */
 const harmless = new Set([
   ...['nextTick', 'assert', 'emitWarning', 'getActiveResourcesInfo', '_getActiveHandles', '_getActiveRequests'],
   ...['hasUncaughtExceptionCaptureCallback', 'setSourceMapsEnabled', 'ref', 'unref', '_tickCallback'],
 ]);
 
 /**
- * Replaces the functions of a program's object `process` that would reach the real machine, such as `chdir`. `builtin` returns Node's modules as the
- * program gets them.
+ * Replaces the methods on a program's `process` object that would touch the real machine, such as `chdir`. `builtin` returns the program's version of
+ * a built-in Node module.
  */
 export function confineProcess(own: NodeJS.Process, builtin: (name: string) => unknown): void {
   let folder = own.cwd();
@@ -38,22 +38,21 @@ export function confineProcess(own: NodeJS.Process, builtin: (name: string) => u
     openStdin: () => own.stdin,
     report: refusedModule('process.report', process.report, ['getReport']),
   };
-  // These fields exist only in a process that another Node.js process has started. The harness may be such a process, but a simulated program is
-  // not.
+  // These properties exist only in a process forked by another Node.js process. The harness may be such a process, but a simulated program is not.
   for (const name of ['send', 'disconnect', 'connected', 'channel', '_channel']) replaced[name] = undefined;
   for (const name of ['getuid', 'geteuid', 'getgid', 'getegid']) replaced[name] = () => 0;
   for (const [name, value] of Object.entries(replaced)) setOwn(own, name, value);
   refuseOthers(own as unknown as ModuleExports, process, 'process', harmless);
 }
 
-/** Functions of `node:module` that only compute or look for files. */
+/** The `node:module` functions that only perform computation or locate files. */
 const harmlessOfModule = new Set([
   ...['isBuiltin', 'wrap', 'syncBuiltinESMExports', 'findSourceMap', 'SourceMap', 'getSourceMapsSupport'],
   ...['findPackageJSON', 'stripTypeScriptTypes', 'getCompileCacheDir', '_nodeModulePaths', '_resolveLookupPaths'],
   ...['_resolveFilename', '_findPath', '_readPackage', '_stat', '_initPaths', '_debug'],
 ]);
 
-/** Makes `node:module` for a simulated program. Functions such as `createRequire` load the program's own copies of modules. */
+/** Creates `node:module` for a simulated program. Functions such as `createRequire` load the program's own copies of modules. */
 export function hostedModule(real: object, requireFrom: (file: string | URL) => NodeJS.Require): ModuleExports {
   const load = (id: string, importer?: { readonly filename?: string }): unknown =>
     requireFrom(importer?.filename ?? process.cwd())(id);
@@ -65,7 +64,7 @@ export function hostedModule(real: object, requireFrom: (file: string | URL) => 
         return load(id, this);
       },
     },
-    // The compile cache is reported as disabled, because it would be on the real disk. Many programs ask for it at their start, and go on without it.
+    // Report the compile cache as disabled, because it would use the real disk. Many programs try to enable it at startup and run fine without it.
     enableCompileCache: () => ({ status: 3 }),
   };
   refuseOthers(own, real, 'module', harmlessOfModule);

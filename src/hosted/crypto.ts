@@ -5,7 +5,7 @@ import { type ModuleExports, replacedModule } from './replaced-module.ts';
 
 type Compute = (...given: readonly unknown[]) => unknown;
 
-/** `node:crypto` and the global `crypto`, whose random numbers follow from the seed of the run. */
+/** Versions of `node:crypto` and the global `crypto` whose random numbers are derived from the run's seed. */
 export interface HostedCrypto {
   readonly module: ModuleExports;
   readonly webcrypto: object;
@@ -22,8 +22,7 @@ export function hostedCrypto(hosted: HostedProcess): HostedCrypto {
   const randomBelow = (low: number, high: number): number => low + Math.floor(hosted.random.fraction() * (high - low));
 
   /**
-   * Makes a function that calls `compute`. If the last argument is a callback, the callback gets the result. Otherwise the function returns the
-   * result.
+   * Wraps `compute` to support both calling styles. If the last argument is a callback, the result is passed to it. Otherwise the result is returned.
    */
   const either =
     <Given extends readonly never[]>(compute: (...given: Given) => unknown) =>
@@ -33,7 +32,7 @@ export function hostedCrypto(hosted: HostedProcess): HostedCrypto {
       hosted.answer(() => compute(...(given.slice(0, -1) as unknown as Given)), done as NodeCallback);
       return undefined;
     };
-  /** The replacements of functions that Node runs in a thread if they get a callback. */
+  /** Replacements for the functions that Node runs on its thread pool when given a callback. */
   const threaded: ModuleExports = { sign: either(crypto.sign), verify: either(crypto.verify) };
   for (const [name, compute] of Object.entries(crypto)) {
     const [, asynchronous] = /^(.*)Sync$/.exec(name) ?? [];
@@ -67,7 +66,7 @@ export function hostedCrypto(hosted: HostedProcess): HostedCrypto {
     randomFill: either(fill),
     randomInt: either((first: number, second?: number) => {
       const [low, high] = second === undefined ? [0, first] : [first, second];
-      // Node's own `randomInt` is only called to check the arguments. It throws the usual error if they are wrong.
+      // Call Node's `randomInt` only to validate the arguments. It throws the usual error if they are invalid.
       crypto.randomInt(low, high);
       return randomBelow(low, high);
     }),
@@ -79,7 +78,7 @@ export function hostedCrypto(hosted: HostedProcess): HostedCrypto {
   return { module, webcrypto };
 }
 
-/** Makes a UUID of version 4 from 16 random bytes. */
+/** Builds a version 4 UUID from 16 random bytes. */
 function uuidOf(bytes: Buffer): string {
   bytes[6] = ((bytes[6] ?? 0) & 0x0f) | 0x40;
   bytes[8] = ((bytes[8] ?? 0) & 0x3f) | 0x80;

@@ -3,10 +3,10 @@ import type { Clock } from '../base/clock.ts';
 import type { EventLoop } from '../base/event-loop.ts';
 import type { Random } from '../base/random.ts';
 
-/** The names of the events by which Node reports an error that no code has caught. */
+/** The events that Node emits for uncaught errors. */
 export type ErrorOrigin = 'uncaughtException' | 'unhandledRejection';
 
-/** The parts of a simulated process that the replacements of Node's global functions use. */
+/** The parts of a simulated process needed by the patched versions of Node's global functions. */
 interface Entered {
   readonly machine: { readonly clock: Clock; readonly eventLoop: EventLoop };
   readonly random: Random;
@@ -21,12 +21,12 @@ interface Entered {
 }
 
 /**
- * The simulated process whose code runs now. It stays the same for one turn of Node's event loop, so all ticks and promise continuations of that turn
- * belong to it. Null while the harness runs.
+ * The currently running simulated process, or null while the harness is running. It stays the same for a whole turn of Node's event loop, so all
+ * ticks and promise continuations in that turn belong to it.
  */
 let current: Entered | null = null;
 
-/** Runs an event of a process, and makes this process the current one. Returns a function that ends the process's turn of the event loop. */
+/** Makes a process current and runs one of its events. Returns a function that ends the process's event loop turn. */
 export function enter(process: Entered, event: () => void): () => void {
   current = process;
   try {
@@ -56,19 +56,19 @@ function leave(): void {
 }
 
 /**
- * The name of the method that clears a simulated timer. Node's own `clearImmediate` must never get such a timer: it would count one waiting
- * callback of `setImmediate` too few, and Node would then call no more of them.
+ * The key of the method that clears a simulated timer. Such a timer must never be passed to Node's own `clearImmediate`. Node would undercount its
+ * pending `setImmediate` callbacks and stop running them.
  */
 export const stopTimer = Symbol('stop');
 
 let isTakenOver = false;
 
-/** Node's own `setImmediate`. It is kept here because the global function is replaced. */
+/** Node's original `setImmediate`, saved before the global is replaced. */
 const { setImmediate } = globalThis;
 
 /**
- * Replaces the few functions of Node that all programs in this thread share. Each new function acts for the simulated program that calls it. For
- * the harness and all other code it works as before.
+ * Patches the few Node functions that all programs on this thread share. Each patched function acts on behalf of the simulated program that calls it.
+ * For the harness and all other code, the behaviour is unchanged.
  */
 export function takeOver(): void {
   if (isTakenOver) return;
@@ -78,7 +78,7 @@ export function takeOver(): void {
   takeOverBlobs();
 }
 
-/** Gives uncaught errors and warnings to the simulated process that caused them. Node reports them by events of the real process. */
+/** Routes uncaught errors and warnings to the simulated process that caused them. Node emits them as events on the real process. */
 function takeOverErrors(): void {
   const { emit } = process;
   const own = (name: string | symbol, ...values: readonly unknown[]): boolean => {
@@ -92,8 +92,8 @@ function takeOverErrors(): void {
     if (guilty === null || (name !== 'uncaughtException' && name !== 'unhandledRejection')) {
       return Reflect.apply(emit, process, [name, ...values]);
     }
-    // Virtual time stands still until Node has run the remaining callbacks of `process.nextTick`. After an uncaught exception, Node runs these
-    // in a callback of `setImmediate`.
+    // Pause virtual time until Node has run the remaining `process.nextTick` callbacks. After an uncaught exception, Node defers them to a
+    // `setImmediate` callback.
     const goOn = guilty.machine.eventLoop.hold();
     setImmediate(() => void setImmediate(goOn));
     guilty.uncaught(values[0], name, values[1]);
@@ -103,8 +103,8 @@ function takeOverErrors(): void {
 }
 
 /**
- * Makes Node's real global functions act for the simulated program that calls them. Programs have their own globals (program-modules.ts), but some
- * code reaches the real ones, for instance by `new Function('return this')()`.
+ * Makes Node's real global functions act on behalf of the simulated program that calls them. Programs have their own globals (see
+ * program-modules.ts), but some code reaches the real ones, for example via `new Function('return this')()`.
  */
 function takeOverGlobals(): void {
   const { setTimeout, setInterval, fetch } = globalThis;
@@ -118,7 +118,7 @@ function takeOverGlobals(): void {
       configurable: true,
     });
   }
-  // These functions of the real `process` would reach the real machine. A simulated program that calls them gets its own ones instead.
+  // These methods of the real `process` would touch the real machine. Redirect calls from a simulated program to that program's own versions.
   for (const name of ['getBuiltinModule', 'binding', '_linkedBinding', 'dlopen', 'chdir', 'loadEnvFile']) {
     const onReal = Reflect.get(process, name) as () => unknown;
     Reflect.set(process, name, (...values: readonly unknown[]): unknown => {
@@ -138,12 +138,12 @@ function takeOverGlobals(): void {
   dispatch(Math, 'random', () => current?.random.fraction());
   dispatch(performance, 'now', () => (current === null ? undefined : current.machine.clock.nowNs() / 1e6));
   dispatch(AbortSignal, 'timeout', (delayMs) => current?.abortAfter(delayMs));
-  // A simulated program must not open a real connection. The clients of a system could do so if they use a database driver that was loaded
-  // outside the simulation.
+  // A simulated program must never open a real connection. This could happen if a system's clients use a database driver that was loaded outside the
+  // simulation.
   dispatch(Socket.prototype, 'connect', (given: unknown) => {
     const [options] = Array.isArray(given) ? given : [given];
     const port = Number((options as { readonly port?: unknown } | null)?.port ?? options);
-    // An invalid port is passed to Node's own function, which throws the usual error.
+    // If the port is invalid, fall through to Node's implementation, which throws the usual error.
     if (current === null || !(port >= 0 && port < 65_536)) return undefined;
     throw new Error(
       'a simulated program would reach the real network: give the path of the module that defines the system, so that its packages are loaded again',
@@ -151,7 +151,7 @@ function takeOverGlobals(): void {
   });
 }
 
-/** Makes virtual time stand still while a program reads a `Blob`. Node does that in later turns of the event loop. */
+/** Pauses virtual time while a program reads a `Blob`, because Node completes such reads in later event loop turns. */
 function takeOverBlobs(): void {
   const { prototype } = Blob;
   const { stream, arrayBuffer } = prototype;
@@ -164,7 +164,7 @@ function takeOverBlobs(): void {
   replace('arrayBuffer', function () {
     return wholeOf(this);
   });
-  // In some versions, Node's own methods call `arrayBuffer`, which would wait for itself.
+  // Reimplement these methods rather than wrapping them. In some Node versions they call `arrayBuffer`, which would deadlock.
   replace('text', async function () {
     return new TextDecoder().decode(await wholeOf(this));
   });
@@ -186,7 +186,7 @@ function takeOverBlobs(): void {
   });
 }
 
-/** Makes a global variable readable by its bare name, after a program has set it through `globalThis`. Each program reads its own value. */
+/** Makes a global that a program has set through `globalThis` accessible by its bare name. Each program sees its own value. */
 export function shareGlobal(name: string): void {
   if (name in globalThis) return;
   Object.defineProperty(globalThis, name, {
@@ -203,8 +203,8 @@ export function shareGlobal(name: string): void {
 }
 
 /**
- * Replaces a function by one that returns the result of `own`. If that is undefined, the real function is called, for instance because no
- * simulated program is running.
+ * Patches a function to return the result of `own`. If `own` returns undefined, for example because no simulated program is running, the call falls
+ * through to the real function.
  */
 function dispatch(owner: object, name: string, own: (given: number) => unknown): void {
   const real = Reflect.get(owner, name) as () => unknown;

@@ -6,7 +6,7 @@ import type { HostedProcess } from './hosted-process.ts';
 import { type ModuleExports, replacedModule } from './replaced-module.ts';
 import { systemError } from './system-error.ts';
 
-/** The virtual time that a DNS query takes, in milliseconds. */
+/** The duration of a DNS query, in milliseconds of virtual time. */
 const answerMs = 0.02;
 
 type Done = (error: Error | null, ...answer: readonly unknown[]) => void;
@@ -17,7 +17,7 @@ export interface LookupOptions {
 
 export type Lookup = (name: string, options: LookupOptions, done: Done) => void;
 
-/** The functions of `node:dns` for kinds of records that no simulated host has, each with the name of its query in error messages. */
+/** The `node:dns` functions for record types that no simulated host has, each mapped to the query name used in error messages. */
 const otherRecords = {
   resolve6: 'queryAaaa',
   resolveCaa: 'queryCaa',
@@ -33,7 +33,7 @@ const otherRecords = {
   reverse: 'getHostByAddr',
 } as const;
 
-/** `node:dns`, which knows the hosts of the simulation by their names and nothing else. */
+/** A version of `node:dns` that resolves only the simulation's host names. */
 export function hostedDns(hosted: HostedProcess): ModuleExports & { readonly lookup: Lookup } {
   const find = (name: string): string | undefined => {
     if (name === 'localhost' || name === '') return '127.0.0.1';
@@ -41,7 +41,7 @@ export function hostedDns(hosted: HostedProcess): ModuleExports & { readonly loo
   };
 
   function lookup(name: string, ...rest: readonly unknown[]): object {
-    // Node's own `lookup` is only called if the callback is missing, because it then throws the usual error.
+    // If the callback is missing, call Node's `lookup` so that it throws the usual error.
     if (typeof rest.at(-1) !== 'function') dns.lookup(name, undefined as never);
     const done = AsyncResource.bind(rest.at(-1) as Done);
     const { all = false } = (typeof rest[0] === 'object' && rest[0] !== null ? rest[0] : {}) as LookupOptions;

@@ -7,7 +7,7 @@ import { NotSimulated } from './not-simulated.ts';
 const plainStats = Object.getPrototypeOf(fs.statSync('/')) as object;
 const bigStats = Object.getPrototypeOf(fs.statSync('/', { bigint: true })) as object;
 
-/** The status of a file in the form that Node gives. Its methods, such as `isFile`, look at the mode. */
+/** Converts a file's status to a Node `Stats` object. Methods such as `isFile` work by inspecting the mode. */
 export function statsOf(status: FileStatus, isBig: boolean): unknown {
   const { isDirectory, isSocket, bytes, mode, userId, groupId, inode } = status;
   const { S_IFDIR, S_IFSOCK, S_IFREG } = fs.constants;
@@ -32,7 +32,7 @@ export function statsOf(status: FileStatus, isBig: boolean): unknown {
   return Object.create(isBig ? bigStats : plainStats, Object.getOwnPropertyDescriptors(fields));
 }
 
-/** An entry of a directory, which is also an instance of `fs.Dirent`. */
+/** Creates a directory entry that is an instance of `fs.Dirent`. */
 export function direntOf(name: string, parentPath: string, isDirectory: boolean): fs.Dirent {
   const is = (value: boolean) => ({ value: () => value });
   return Object.create(fs.Dirent.prototype, {
@@ -42,7 +42,7 @@ export function direntOf(name: string, parentPath: string, isDirectory: boolean)
   }) as fs.Dirent;
 }
 
-/** The result of `fs.opendir`. All entries are read when it is opened. */
+/** The result of `fs.opendir`. All entries are read when the directory is opened. */
 export class OpenDirectory {
   readonly path: string;
   readonly #entries: fs.Dirent[];
@@ -95,9 +95,9 @@ function answered<Value>(
 type Call = (...given: readonly unknown[]) => Promise<unknown>;
 
 export interface FileHandleParts {
-  /** Runs the operation of `node:fs` with this name, such as `read`. */
+  /** Runs the named `node:fs` operation, such as `read`. */
   readonly perform: (name: string, ...given: readonly unknown[]) => Promise<unknown>;
-  /** Returns `node:fs` as the program gets it. Its functions make the streams that read and write a file. */
+  /** Returns the program's version of `node:fs`, which is used to create read and write streams. */
   readonly files: () => Pick<typeof fs, 'createReadStream' | 'createWriteStream'>;
 }
 
@@ -134,7 +134,7 @@ export class OpenFileHandle extends EventEmitter {
   }
 
   async read(...given: readonly unknown[]): Promise<unknown> {
-    // The first argument of `read` is a buffer or an object with options, which may contain a buffer. Both may be missing.
+    // The first argument to `read` is either a buffer or an options object that may contain one. Both the argument and the buffer are optional.
     const [first] = given;
     const options = ArrayBuffer.isView(first) ? null : ((first ?? {}) as { readonly buffer?: NodeJS.ArrayBufferView });
     const buffer = options === null ? first : (options.buffer ?? Buffer.alloc(16384));

@@ -8,19 +8,16 @@ import { direntOf, statsOf } from './file-objects.ts';
 import { NotSimulated } from './not-simulated.ts';
 import { fileError } from './system-error.ts';
 
-/** A system call that an operation of `node:fs` requests. */
+/** A system call requested by a `node:fs` operation. */
 export interface AskedCall {
   readonly name: keyof FileCalls;
   readonly given: readonly unknown[];
 }
 
-/**
- * An operation of `node:fs` as a generator of its system calls. Three functions are made from it: a synchronous one, one with a callback, and
- * one that returns a promise.
- */
+/** A `node:fs` operation, written as a generator that yields system calls. The synchronous, callback and promise variants are all derived from it. */
 export type FileSteps<Value> = Generator<AskedCall, Value, unknown>;
 
-/** The system call and the paths that an error message names. */
+/** The system call and paths to include in an error message. */
 interface ErrorPlace {
   readonly call: string;
   readonly path?: string;
@@ -36,9 +33,9 @@ function* ask<Name extends keyof FileCalls>(
     return (yield { name, given }) as ReturnType<FileCalls[Name]>;
   } catch (error) {
     if (!(error instanceof ChaosError)) throw error;
-    // The simulated disk reports a path that cannot exist, such as an empty one, with the code `bad-path`. Node reports it as `ENOENT`.
+    // The simulated disk uses the code `bad-path` for a path that cannot exist, such as an empty one. Node reports `ENOENT` in that case.
     const shown = fileError(error.code === 'bad-path' ? 'ENOENT' : error.code, call, path, dest);
-    // The field `cause` tells the harness that a fault of the disk has ended the program, if the program does not catch this error.
+    // If the program does not catch this error, `cause` tells the harness that a disk fault crashed the program.
     if (error.code === 'EIO' || error.code === 'ENOSPC')
       Object.defineProperty(shown, 'cause', { value: error, configurable: true });
     throw shown;
@@ -53,22 +50,22 @@ type Time = string | number | Date;
 type Options<Fields> = Partial<Fields> | null;
 type TextOptions = Options<{ encoding: string; flag: string | number; mode: Mode; flush: boolean }> | string;
 
-/** The position in a file at which a read or write begins. Null means the position at which the last one ended. */
+/** The file offset at which a read or write starts. Null means the current file position. */
 type Position = number | bigint | null | undefined;
 type Range = Options<{ offset: number; length: number; position: Position }>;
 
-/** The size of the pieces in which whole files are read and written. */
+/** The chunk size for reading and writing whole files. */
 const pieceBytes = 512 * 1024;
 
-/** The permission bits that are removed from the mode of every new file. */
+/** The permission bits cleared from every new file's mode. */
 const umask = 0o022;
 
-/** Makes the operations of `node:fs` for a simulated program. `folder` returns its working directory. */
+/** Creates the `node:fs` operations for a simulated program. `folder` returns the program's working directory. */
 export function fileOperations(folder: () => string, random: Random) {
-  /** Checks a path that the program has given. Returns it as errors show it, and as an absolute path for system calls. */
+  /** Validates a path passed by the program. Returns the path to show in errors and the absolute path to use in system calls. */
   const located = (given: unknown): readonly [shown: string, full: string] => {
     const path = given instanceof URL ? fileURLToPath(given) : given instanceof Uint8Array ? textOf(given) : given;
-    // Node's own `accessSync` is only called for a wrong path, because it then throws the usual error.
+    // If the path is invalid, call Node's `accessSync` so that it throws the usual error.
     if (typeof path !== 'string' || path.includes('\0')) fs.accessSync(path as string);
     else return [path, path === '' ? '..' : resolve(folder(), path)];
     throw new NotSimulated(`the path ${String(path)}`);
@@ -93,7 +90,7 @@ export function fileOperations(folder: () => string, random: Random) {
     yield* ask({ call: 'close' }, 'close', descriptor(fd));
   }
 
-  /** Opens a file for an operation, unless it is open already. */
+  /** Opens a file for the duration of an operation, unless `file` is already a descriptor. */
   function* withOpen<Value>(
     file: unknown,
     flags: string | number,
@@ -124,8 +121,8 @@ export function fileOperations(folder: () => string, random: Random) {
     size?: number | string,
     at?: Position,
   ): FileSteps<number> {
-    // The next arguments depend on the type of the data. After a text, they are a position and an encoding. After a buffer, they are the part of
-    // the buffer to write and a position.
+    // The remaining arguments depend on the data type. A string is followed by a position and an encoding. A buffer is followed by the range to write
+    // and a position.
     const isText = typeof data === 'string';
     const bytes = isText ? Buffer.from(data, encodingOf(size as string)) : bytesOf(data);
     const { offset, length, position } = isText
@@ -135,7 +132,7 @@ export function fileOperations(folder: () => string, random: Random) {
     return yield* ask({ call: 'write' }, 'write', descriptor(fd), placeOf(position), part);
   }
 
-  /** Reads into several buffers or writes them, one after the other. */
+  /** Reads into or writes from several buffers in sequence. */
   function* each(
     one: typeof read | typeof write,
     fd: number,
@@ -192,7 +189,7 @@ export function fileOperations(folder: () => string, random: Random) {
     };
   const lstat = statAs('lstat');
 
-  /** Makes an operation that changes the status of a file, such as `chmod`. Its arguments after the file give the new status. */
+  /** Creates an operation that changes a file's metadata, such as `chmod`. The arguments after the file specify the new values. */
   const changing = <Given extends readonly unknown[]>(
     call: string,
     changes: (...given: Given) => Parameters<FileCalls['setStatus']>[1],
@@ -288,7 +285,7 @@ export function fileOperations(folder: () => string, random: Random) {
     const reading = yield* ask(place, 'open', source, openHow('r', 0));
     try {
       const { inode, mode } = yield* ask(place, 'status', reading);
-      // The target is not emptied when it is opened, because it may be the same file as the source.
+      // Do not truncate the target on open, because it may be the same file as the source.
       const how = { ...openHow(mustBeNew ? 'wx' : 'w', mode), empties: false };
       const writing = yield* ask(place, 'open', target, how);
       try {
@@ -310,7 +307,7 @@ export function fileOperations(folder: () => string, random: Random) {
     }
   }
 
-  /** The function `fs.realpath.native`, which makes one system call for the whole path instead of one for each folder. */
+  /** Implements `fs.realpath.native`, which makes a single system call instead of one per path component. */
   function* nativeRealpath(given: unknown, options?: TextOptions): FileSteps<string | Buffer> {
     yield* askAt('realpath', 'status', given);
     return inEncoding(located(given)[1], options);
@@ -360,7 +357,7 @@ export function fileOperations(folder: () => string, random: Random) {
       if (options?.recursive === true) yield* rm(path, options);
       else yield* askAt('rmdir', 'removeDirectory', path);
     },
-    /** Makes a system call for each folder along the path, so that the error names the first missing folder. */
+    /** Makes one system call per path component, so that the error names the first missing directory. */
     *realpath(given: unknown, options?: TextOptions): FileSteps<string | Buffer> {
       const [, full] = located(given);
       const names = full.split('/').slice(1);
@@ -408,7 +405,7 @@ function argumentError(code: string, message: string): TypeError {
   return Object.assign(new TypeError(message), { code });
 }
 
-/** The error of `fs.rm` for a directory. As in Node, its `errno` is positive, unlike that of other errors. */
+/** The error that `fs.rm` throws for a directory. As in Node, its `errno` is positive, whereas other errors have a negative one. */
 function isDirectoryError(path: string): Error {
   const info = { code: 'EISDIR', message: 'is a directory', path, syscall: 'rm', errno: 21 };
   const error = new Error(`Path is a directory: rm returned EISDIR (is a directory) ${path}`);
@@ -417,7 +414,7 @@ function isDirectoryError(path: string): Error {
 
 function descriptor(fd: unknown): number {
   if (Number.isInteger(fd) && (fd as number) >= 0) return fd as number;
-  // Node's own `fstatSync` is only called for a wrong file descriptor, because it then throws the usual error.
+  // The file descriptor is invalid, so call Node's `fstatSync` to throw the usual error.
   fs.fstatSync(fd as number);
   throw new NotSimulated(`the file descriptor ${String(fd)}`);
 }
@@ -430,7 +427,7 @@ function textOptions(options: TextOptions | undefined): Exclude<TextOptions, str
   return typeof options === 'string' ? { encoding: options } : (options ?? {});
 }
 
-/** Returns a path as a text, or as bytes if the options ask for a buffer. */
+/** Returns a path as a string, or as a buffer if the options request one. */
 function inEncoding(path: string, options: TextOptions | undefined): string | Buffer {
   return textOptions(options).encoding === 'buffer' ? Buffer.from(path) : path;
 }
@@ -460,7 +457,7 @@ function msOf(time: Time): number {
   return time instanceof Date ? time.getTime() : Number(time) * 1000;
 }
 
-/** Checks the length to which a file is truncated. A negative length counts as zero, as in Node. */
+/** Validates a truncation length. As in Node, a negative length is treated as zero. */
 function lengthOf(length: number | null): number {
   if (Number.isInteger(length ?? 0)) return Math.max(0, length ?? 0);
   throw argumentError(
@@ -469,13 +466,13 @@ function lengthOf(length: number | null): number {
   );
 }
 
-/** Returns a position in a file as a number. Returns null for values that cannot be a position, because Node ignores them. */
+/** Converts a file position to a number. Returns null for invalid positions, because Node ignores them. */
 function placeOf(position: Position): number | null {
   const isPlace = typeof position === 'bigint' || Number.isInteger(position);
   return isPlace && Number(position) >= 0 ? Number(position) : null;
 }
 
-/** The part of a buffer to read or write. Callers give its bounds as numbers or as an object. */
+/** The range of a buffer to read or write. Callers pass the bounds either as separate arguments or as an object. */
 function rangeOf(target: Bytes, from: number | Range | undefined, size: number | undefined, at: Position) {
   const given = typeof from === 'object' && from !== null ? from : { offset: from, length: size, position: at };
   const offset = given.offset ?? 0;

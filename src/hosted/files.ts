@@ -10,18 +10,18 @@ import { refuseOthers } from './not-simulated.ts';
 import { provideProgramFiles } from './program-image.ts';
 import { type ModuleExports, replacedModule, setOwn } from './replaced-module.ts';
 
-/** The virtual time that printing takes, in milliseconds. */
+/** How long printing takes, in milliseconds of virtual time. */
 const printMs = 0.02;
 
-/** Classes and functions of `node:fs` that only compute. */
+/** The `node:fs` classes and functions that perform no I/O. */
 const harmless = new Set(['Stats', 'Dirent', 'Dir', '_toUnixTimestamp']);
 
 type Operation = (...given: readonly unknown[]) => FileSteps<unknown>;
 type AnyCall = (...given: readonly unknown[]) => unknown;
 
 /**
- * `node:fs` on the disk of the simulated machine. At first the disk has the program's own folder, its packages, and a few empty directories
- * (program-image.ts). Functions that are not simulated are refused, also those of newer versions of Node.
+ * A version of `node:fs` backed by the simulated machine's disk. The disk initially holds the program's folder, its packages and a few empty
+ * directories (see program-image.ts). Functions that are not simulated throw, including any added in newer Node versions.
  */
 export function hostedFiles(hosted: HostedProcess, folder: string, process: NodeJS.Process): ModuleExports {
   const disk = hosted.machine.files;
@@ -36,14 +36,13 @@ export function hostedFiles(hosted: HostedProcess, folder: string, process: Node
   for (const [name, operation] of Object.entries(operations)) {
     own[`${name}Sync`] = atOnce(now, operation);
     own[name] = withCallback(later, operation, (value, given) => {
-      // The callbacks of `fs.read`, `fs.write` and similar functions get the buffer as an additional result.
+      // The callbacks for `fs.read`, `fs.write` and similar functions also receive the buffer.
       if (/^(read|write)v?$/.test(name)) return [value ?? 0, given[1]];
       return value === undefined ? [] : [value];
     });
     if (Object.hasOwn(fs.promises, name)) {
       promises[name] = async (file: unknown, ...given: readonly unknown[]): Promise<unknown> => {
-        // Functions with promises take no file descriptor. If there is one, Node's own `accessSync` is called, because it throws the usual
-        // error.
+        // The promise API does not accept file descriptors. If given one, call Node's `accessSync` so that it throws the usual error.
         if (typeof file === 'number') fs.accessSync(file as never);
         return performed(name, file instanceof OpenFileHandle ? file.fd : file, ...given);
       };
@@ -116,17 +115,17 @@ export function hostedFiles(hosted: HostedProcess, folder: string, process: Node
   return files;
 }
 
-/** The home folder of a program's user. */
+/** The home directory of the user that the program runs as. */
 export function homeOf({ env }: NodeJS.Process): string {
   return env['HOME'] ?? '/root';
 }
 
 type Settle = (error: unknown, value?: unknown) => void;
 
-/** Runs operations of `node:fs`: `now` runs them synchronously, and `later` asynchronously. */
+/** Runs `node:fs` operations, either synchronously (`now`) or asynchronously (`later`). */
 interface Runners {
   now(begin: () => FileSteps<unknown>): unknown;
-  /** Runs an operation asynchronously, and then passes the outcome to `settle`. Throws at once if the arguments are wrong. */
+  /** Runs an operation asynchronously and passes the outcome to `settle`. Throws synchronously if the arguments are invalid. */
   later(begin: () => FileSteps<unknown>, settle: Settle): void;
 }
 
@@ -136,7 +135,8 @@ function runnersOf(hosted: HostedProcess): Runners {
     now: (begin) => {
       if (hosted.isDead) throw new ProcessEnded('the program has ended');
       const steps = begin();
-      // The phase of the event loop must be the same after a synchronous system call. It is restored below, because the call takes virtual time.
+      // A synchronous system call must not change the event loop phase. The call advances virtual time, which resets the phase, so save it here and
+      // restore it below.
       const { phase } = hosted;
       const call = ({ name, given }: AskedCall): unknown =>
         isStandardStream(given[0])
@@ -196,7 +196,7 @@ function runnersOf(hosted: HostedProcess): Runners {
   };
 }
 
-/** Removes the stack from an error of an asynchronous operation. As in Node, such an error does not say where the function was called. */
+/** Strips the stack trace from an asynchronous operation's error. In Node, such errors do not include the call site either. */
 function withoutStack(error: unknown): unknown {
   if (error instanceof Error && 'syscall' in error) error.stack = `${error.name}: ${error.message}`;
   return error;
@@ -206,7 +206,7 @@ function isStandardStream(fd: unknown): boolean {
   return typeof fd === 'number' && fd < 3;
 }
 
-/** Makes a system call on the standard input, output or error output. Some loggers use these file descriptors directly. */
+/** Performs a system call on stdin, stdout or stderr. Some loggers use these file descriptors directly. */
 function standardStream(hosted: HostedProcess, name: keyof FileCalls, given: readonly unknown[]): unknown {
   switch (name) {
     case 'read':
@@ -231,13 +231,13 @@ const standardStatus: FileStatus = {
   ...{ readMs: 0, writtenMs: 0, changedMs: 0, createdMs: 0 },
 };
 
-/** Makes the synchronous function of an operation, such as `fs.readFileSync`. */
+/** Creates an operation's synchronous variant, such as `fs.readFileSync`. */
 function atOnce(now: Runners['now'], operation: Operation): AnyCall {
   const call: AnyCall = (...given) => {
     try {
       return now(() => operation(...given));
     } catch (error) {
-      // The stack of the error begins with the line of the program that has called the function, as in Node.
+      // As in Node, the stack trace starts at the program's call site.
       if (error instanceof Error && 'syscall' in error) Error.captureStackTrace(error, call);
       throw error;
     }
@@ -245,7 +245,7 @@ function atOnce(now: Runners['now'], operation: Operation): AnyCall {
   return call;
 }
 
-/** Makes the function of an operation that takes a callback as its last argument, such as `fs.readFile`. */
+/** Creates an operation's callback variant, such as `fs.readFile`. */
 function withCallback(
   later: Runners['later'],
   operation: Operation,
@@ -253,7 +253,7 @@ function withCallback(
 ): AnyCall {
   return (...given) => {
     const done = given.at(-1);
-    // Node's own `access` is only called if the callback is missing, because it then throws the usual error.
+    // If the callback is missing, call Node's `access` so that it throws the usual error.
     if (typeof done !== 'function') return fs.access('/', 0, undefined as never);
     const answered = AsyncResource.bind(done as NodeCallback);
     const own = given.slice(0, -1);
@@ -269,7 +269,7 @@ function setCustomPromise(target: unknown, call: AnyCall): void {
   Object.defineProperty(target, promisify.custom, { value: call, configurable: true });
 }
 
-/** Node's own class of file streams. Its option `fs` makes it use the simulated files. */
+/** Wraps one of Node's file stream classes, using the `fs` option to direct it to the simulated files. */
 function streamClass(real: object, files: ModuleExports): new (...given: readonly unknown[]) => unknown {
   const withFiles = ([path, options]: readonly unknown[]): readonly unknown[] => {
     const given: object = typeof options === 'string' ? { encoding: options } : ((options ?? {}) as object);

@@ -5,10 +5,7 @@ import { refusedFunction } from './not-simulated.ts';
 import { setOwn } from './replaced-module.ts';
 import type { HostedTimers } from './timers.ts';
 
-/**
- * The names of the global variables that a program gets instead of Node's. The code of each module is wrapped in a function that has them as
- * parameters.
- */
+/** The globals that are replaced for simulated programs. Each module's code is wrapped in a function that takes them as parameters. */
 export const globalNames = [
   'process',
   'global',
@@ -49,7 +46,7 @@ interface Parts {
   readonly process: NodeJS.Process;
   readonly timers: HostedTimers;
   readonly crypto: object;
-  /** Loads the package undici, with which Node itself implements `fetch`. */
+  /** Loads undici, the package that Node uses to implement `fetch`. */
   readonly undici: () => Record<string, unknown>;
 }
 
@@ -64,7 +61,7 @@ export function hostedGlobals(hosted: HostedProcess, { process, timers, crypto, 
     },
   });
   const web = (): Record<string, unknown> => {
-    // While undici is loaded, this global makes it use the name `node` in the headers of its requests.
+    // If this global is set while undici loads, undici identifies itself as `node` in request headers.
     Reflect.set(globalThis, '__UNDICI_IS_NODE__', true);
     try {
       return undici();
@@ -97,7 +94,7 @@ export function hostedGlobals(hosted: HostedProcess, { process, timers, crypto, 
       name,
       loadedLater(() => web()[name] as Constructor),
     );
-  // The package undici keeps its settings in globals with these names. Each program gets its own ones.
+  // undici stores its settings in these globals, so each program needs its own copies.
   for (const name of ['undici.globalDispatcher.1', 'undici.globalDispatcher.2', 'undici.globalOrigin.1'])
     setOwn(own, Symbol.for(name), undefined);
   return own as unknown as HostedGlobals;
@@ -105,9 +102,9 @@ export function hostedGlobals(hosted: HostedProcess, { process, timers, crypto, 
 
 type Constructor = new (...values: readonly unknown[]) => object;
 
-/** A stand-in for a class that is loaded only when a program uses it. Most programs never do. */
+/** A stand-in that loads a class on first use. Most programs never use the class. */
 function loadedLater(load: () => Constructor): Constructor {
-  // The target of the proxy is a plain function, because a proxy of a class could not return another `prototype`.
+  // The proxy target is a plain function, because a proxy for a class cannot return a different `prototype`.
   function placeholder(): void {}
   const later: Constructor = new Proxy(placeholder as unknown as Constructor, {
     construct: (_, given, called) => Reflect.construct(load(), given, called === later ? load() : called),
@@ -117,7 +114,10 @@ function loadedLater(load: () => Constructor): Constructor {
   return later;
 }
 
-/** A `Date` that takes the present from `wallMs`. Its instances are ordinary dates, so `instanceof` works between programs and Node's modules. */
+/**
+ * A `Date` that gets the current time from `wallMs`. Its instances are ordinary dates, so `instanceof` works across programs and Node's built-in
+ * modules.
+ */
 function dateOf(wallMs: () => number): DateConstructor {
   const hostedDate: DateConstructor = new Proxy(Date, {
     apply: () => new Date(wallMs()).toString(),
@@ -143,7 +143,10 @@ function performanceOf({ machine: { clock } }: HostedProcess): object {
   });
 }
 
-/** Makes a `WebAssembly` that compiles at once, so that the result always comes at the same virtual time. Node's own compiles in threads. */
+/**
+ * Creates a `WebAssembly` object that compiles synchronously, so the result always arrives at the same virtual time. Node's version compiles on
+ * background threads.
+ */
 function immediateWebAssembly(): object {
   const real = (globalThis as unknown as { readonly WebAssembly: Readonly<Record<'Module' | 'Instance', Constructor>> })
     .WebAssembly;

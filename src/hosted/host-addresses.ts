@@ -1,20 +1,20 @@
 import type { ClusterPlan, PlannedNode } from '../system/definition.ts';
 
-/** The addresses that stand for all addresses of a machine when a server listens on them. */
+/** Wildcard addresses, which make a server listen on all of its machine's addresses. */
 const unspecified = ['0.0.0.0', '::'];
 
-/** The node that runs on a simulated machine, and the current hosts of all nodes. */
+/** The node running on a simulated machine, plus every node's current host. */
 interface Place {
   readonly node: string;
   readonly cluster: Pick<ClusterPlan, 'nodes' | 'dependencies'>;
 }
 
-/** Simulated hosts that are no nodes at first, each with the last part of its IP address. */
+/** Simulated hosts that do not start out as nodes, each mapped to the last octet of its IP address. */
 const otherHosts: Readonly<Record<string, number>> = { clients: 250, 'spare-1': 251, 'spare-2': 252 };
 
 /**
- * The IP addresses of simulated hosts. The simulated network knows hosts by name, but programs and drivers expect addresses like `10.0.0.1`.
- * Node `i` begins with the address `10.0.0.i`.
+ * The IP addresses of simulated hosts. The simulated network identifies hosts by name, but programs and drivers expect addresses such as `10.0.0.1`.
+ * Node `i` initially has the address `10.0.0.i`.
  */
 export class HostAddresses {
   readonly #machine: Place;
@@ -32,24 +32,24 @@ export class HostAddresses {
     for (const [host, last] of Object.entries(otherHosts)) add(host, last);
   }
 
-  /** The current address of a node or of another host, by its name; undefined if there is none. */
+  /** Looks up the current address of a node or other host by name. Returns undefined if the name is unknown. */
   addressOf(name: string): string | undefined {
     const node = this.#nodes.find((each) => each.name === name);
     return this.#addresses.get(node?.host ?? name);
   }
 
-  /** The name by which the simulated network knows an address; undefined if no host has it. */
+  /** Returns the simulated host name for an address, or undefined if no host has that address. */
   hostAt(address: string): string | undefined {
     const plain = address.replace(/^::ffff:/, '');
     return isLoopback(plain) || unspecified.includes(plain) ? this.ownHost : this.#hosts.get(plain);
   }
 
-  /** The IP address of a host in the simulated network. The machine itself is 127.0.0.1, and unknown hosts are 10.0.0.254. */
+  /** A simulated host's IP address. The local machine is 127.0.0.1, and unknown hosts are 10.0.0.254. */
   ofHost(host: string): string {
     return host === this.ownHost ? '127.0.0.1' : (this.#addresses.get(host) ?? '10.0.0.254');
   }
 
-  /** The name by which the simulated network knows this machine. */
+  /** This machine's host name on the simulated network. */
   get ownHost(): string {
     const { node } = this.#machine;
     return this.#nodes.find((each) => each.name === node)?.host ?? node;

@@ -9,86 +9,86 @@ import type { ClusterPlan } from '../system/definition.ts';
 import { type ErrorOrigin, enter, takeOver } from './current.ts';
 import { HostAddresses } from './host-addresses.ts';
 
-/** The virtual time that a piece of work in a thread takes, in milliseconds. */
+/** How long a thread pool task takes, in milliseconds of virtual time. */
 const threadWorkMs = 0.05;
 
-/** The phases of a turn of Node's event loop, in their order. */
+/** The phases of Node's event loop, in order. */
 const phases = ['timers', 'sockets', 'immediates', 'closing'] as const;
 type Phase = (typeof phases)[number];
 
 /**
- * The virtual time that a turn of the event loop takes, in milliseconds. It must not be zero, because virtual time would stop while a program
- * polls by `setImmediate`. It is a little longer than the time to connect to the same host, so that the connection opens in the next phase of
- * sockets, as in reality. It is shorter than the time that data takes between sockets.
+ * How long one event loop turn takes, in milliseconds of virtual time. It must be nonzero, or virtual time would stall while a program polls with
+ * `setImmediate`. It is slightly longer than a loopback connect, so the connection opens in the next `sockets` phase, as it would on a real machine.
+ * It is shorter than the time data takes to travel between sockets.
  */
 const turnMs = 0.0105;
 const phaseMs = 0.001;
 
-/** A callback of a program, in the form that Node's functions call. */
+/** A Node-style, error-first callback supplied by a program. */
 export type NodeCallback = (error: unknown, ...results: readonly unknown[]) => void;
 
-/** Node's own `setImmediate`. The global function cannot be used, because it acts for the simulated program that is running. */
+/** Node's original `setImmediate`. The global cannot be used, because it is patched to act on behalf of the running simulated program. */
 const realImmediate = globalThis.setImmediate;
 
 /** The simulated machine that a program runs on. */
 export interface ProgramMachine {
   /** The name of the node. */
   readonly node: string;
-  /** The nodes and their present addresses. */
+  /** The nodes and their current addresses. */
   readonly cluster: Pick<ClusterPlan, 'nodes' | 'dependencies'>;
   readonly clock: Clock;
   readonly sockets: Sockets;
   readonly files: FileSystem;
   readonly random: Random;
   readonly eventLoop: EventLoop;
-  /** Called with the file name and the line of each block of the program's own code that is executed. Null if these are not needed. */
+  /** Called with the file name and line of each executed block in the program's own code. Null if coverage is not needed. */
   readonly reached?: ((state: string) => void) | null;
-  /** Writes lines to the node's trace. Null if the run needs no trace. */
+  /** Writes lines to the node's trace. Null if the run is not traced. */
   readonly trace?: { nowNs(): number; append(lines: string): void } | null;
   /** Prints a line. */
   readonly log: (line: string) => void;
-  /** Ends the process of the node because of an error. */
+  /** Terminates the node's process with an error. */
   readonly exit: (error: Error) => void;
 }
 
-/** The process of an unmodified Node.js program on a simulated machine. The replaced modules of Node share it. */
+/** The process of an unmodified Node.js program on a simulated machine. It is shared by the simulated versions of Node's built-in modules. */
 export class HostedProcess {
   readonly name: string;
   readonly machine: ProgramMachine;
   readonly random: Random;
   readonly addresses: HostAddresses;
-  /** The context of `AsyncLocalStorage` for events that no code of the program has caused, such as a new connection. */
+  /** The `AsyncLocalStorage` context for events that the program did not initiate, such as an incoming connection. */
   readonly scope = new AsyncResource('PROCESS');
   isDead = false;
-  /** The open connections, also those of TLS. */
+  /** The open connections, including TLS connections. */
   readonly streams = new Set<object>();
-  /** The globals of the program. They are set before it runs. */
+  /** The program's globals. Set before the program runs. */
   globals: Readonly<Record<string, unknown>> | null = null;
-  /** Whether the program has begun to serve clients. */
+  /** Called when the program starts listening on a port. */
   listening: (port: number) => void = () => undefined;
-  /** Whether the program serves clients. */
+  /** Whether the program is serving clients. */
   isServing = false;
-  /** Called with the reason when the program ends by itself. */
+  /** Called with the reason when the program exits on its own. */
   ended: (reason: Error) => void = () => undefined;
-  /** Emits an event of the program's object `process`. Returns whether the event has any listeners. */
+  /** Emits an event on the program's `process` object. Returns whether the event had listeners. */
   emit: (event: string, ...values: readonly unknown[]) => boolean = () => false;
   /** The program's `process.exitCode`. */
   exitCode: number | undefined = undefined;
   #isExiting = false;
-  /** The last piece of work that runs in a thread. Each piece begins when the one before has ended, so that their order is always the same. */
+  /** The most recently queued thread pool task. Tasks run one at a time so that their order is deterministic. */
   #lastWork: Promise<unknown> = Promise.resolve();
   readonly #endsWhenIdle: boolean;
-  /** The things that keep the process from ending, such as timers, open sockets and work in threads. */
+  /** Everything that keeps the process alive, such as timers, open sockets and thread pool tasks. */
   readonly #awaited = new Set<object>();
-  /** Whether the process has nothing left to wait for, and the program was told so by the event `beforeExit`. */
+  /** Whether the process has nothing left to wait for and has emitted `beforeExit`. */
   #isFinishing = false;
   #unfinishedLine = '';
-  /** The phase of the event loop at the virtual time `#phaseNs`. At all other times, the phase is `sockets`. */
+  /** The event loop phase at virtual time `#phaseNs`. At all other times, the phase is `sockets`. */
   #phase: Phase = 'sockets';
   #phaseNs = -1;
   #hasLateWork = false;
 
-  /** `endsWhenIdle`: whether the process ends by itself when it has nothing left to wait for, like any Node.js process. */
+  /** If `endsWhenIdle` is true, the process exits once it has nothing left to wait for, like a normal Node.js process. */
   constructor(machine: ProgramMachine, start: number, endsWhenIdle: boolean) {
     this.name = machine.node;
     this.machine = machine;
@@ -99,12 +99,12 @@ export class HostedProcess {
     machine.eventLoop.enterBy((event) => enter(this, event));
     machine.eventLoop.onEnd(() => {
       this.isDead = true;
-      // The HTTP parsers are closed in a later turn of the real event loop, because the current event may still use them.
+      // Close the HTTP parsers in a later turn of the real event loop, because the current event may still be using them.
       realImmediate(() => closeParsers(this.streams));
     });
   }
 
-  /** Calls `action` after a delay, as an event of the process. The process stays alive until then. */
+  /** Calls `action` in one of this process's events after a delay. Keeps the process alive until then. */
   later(delayMs: number, action: () => void): void {
     const event = {};
     this.waitFor(event);
@@ -114,7 +114,7 @@ export class HostedProcess {
     });
   }
 
-  /** Keeps the process from ending until `forget` is called with the same object. */
+  /** Keeps the process alive until `forget` is called with the same object. */
   waitFor(thing: object): void {
     this.#awaited.add(thing);
   }
@@ -123,7 +123,7 @@ export class HostedProcess {
     this.#awaited.delete(thing);
   }
 
-  /** Called after each event of the process, when all ticks and promise continuations of the event have run. */
+  /** Called after each of the process's events, once the event's ticks and promise continuations have all run. */
   endTurn(): void {
     if (!this.#endsWhenIdle || this.isDead) return;
     const isIdle = this.#awaited.size === 0;
@@ -133,7 +133,7 @@ export class HostedProcess {
     else if (isIdle) this.machine.clock.setTimer(0, () => void this.emit('beforeExit', this.exitCode ?? 0));
   }
 
-  /** The phase of the event loop in which the current event happens. */
+  /** The event loop phase of the current event. */
   get phase(): Phase {
     return this.#phaseNs === this.machine.clock.nowNs() ? this.#phase : 'sockets';
   }
@@ -153,7 +153,7 @@ export class HostedProcess {
     });
   }
 
-  /** Calls `action` in a separate event, before the next events of sockets. */
+  /** Calls `action` in a separate event, before the next socket events. */
   soon(action: () => void): void {
     const { phase } = this;
     this.later(phaseMs, () => {
@@ -163,8 +163,8 @@ export class HostedProcess {
   }
 
   /**
-   * Calls `compute`, and passes the result to a callback of the program in a separate event. This imitates functions that Node runs in a thread.
-   * The callback gets an error, or null and the result.
+   * Emulates a function that Node runs on its thread pool. Calls `compute`, then invokes the program's callback in a separate event. The callback
+   * receives either an error, or null and the result.
    */
   answer(compute: () => unknown, done: NodeCallback, delayMs = threadWorkMs): void {
     const answered = AsyncResource.bind(done);
@@ -177,7 +177,7 @@ export class HostedProcess {
     this.later(delayMs, () => answered(...outcome));
   }
 
-  /** Runs work that needs real time, such as that of Node's thread pool. Virtual time stands still until the work is done. */
+  /** Runs work that takes real time, such as a task on Node's thread pool. Virtual time is paused until the work completes. */
   inThread<Value>(start: () => Promise<Value>): Promise<Value> {
     return new Promise((resolve, reject) => {
       const goOn = this.machine.eventLoop.hold();
@@ -193,8 +193,8 @@ export class HostedProcess {
   }
 
   /**
-   * Makes virtual time stand still for three turns of Node's event loop after each event from now on. Programs that use TLS or HTTP/2 need this,
-   * because Node may spread the work of one event over three turns.
+   * From now on, pauses virtual time for three turns of Node's event loop after each event. Programs that use TLS or HTTP/2 need this, because Node
+   * may take three turns to finish handling one event.
    */
   expectLateWork(): void {
     if (this.#hasLateWork) return;
@@ -211,7 +211,7 @@ export class HostedProcess {
     realImmediate(() => void realImmediate(() => void realImmediate(goOn)));
   }
 
-  /** Does what `AbortSignal.timeout` does, in virtual time. */
+  /** The equivalent of `AbortSignal.timeout` in virtual time. */
   abortAfter(delayMs: number): AbortSignal {
     const controller = new AbortController();
     const reason = (): Error => new DOMException('The operation was aborted due to timeout', 'TimeoutError');
@@ -219,7 +219,7 @@ export class HostedProcess {
     return controller.signal;
   }
 
-  /** Adds text to the output of the node, which gets whole lines only. */
+  /** Appends text to the node's output, which is line-buffered. */
   print(text: string): void {
     if (this.isDead) return;
     const lines = (this.#unfinishedLine + text).split('\n');
@@ -227,7 +227,7 @@ export class HostedProcess {
     for (const line of lines) this.machine.log(line);
   }
 
-  /** Handles an error that no code of the program has caught. For an unhandled rejection, `promise` is the rejected promise. */
+  /** Handles an error that the program did not catch. For an unhandled rejection, `promise` is the rejected promise. */
   uncaught(error: unknown, origin: ErrorOrigin = 'uncaughtException', promise?: unknown): void {
     if (this.isDead || error instanceof ProcessEnded) return;
     try {
@@ -245,16 +245,15 @@ export class HostedProcess {
     this.#fail(error, origin);
   }
 
-  /** Handles a warning of Node or of the program. */
+  /** Handles a warning emitted by Node or by the program. */
   warn(warning: NodeJS.ErrnoException): void {
-    // Warnings about deprecated and experimental functions are left out. Node prints them only once in each real process, which may run many
-    // simulated ones.
+    // Drop deprecation and experimental warnings. Node prints them only once per real process, and one real process may run many simulated ones.
     if (/^(Deprecation|Experimental)Warning$/.test(warning.name)) return;
     this.print(`${warning.code === undefined ? '' : `[${warning.code}] `}${warning.name}: ${warning.message}\n`);
     this.emit('warning', warning);
   }
 
-  /** Ends the program as `process.exit` does: its listeners of `exit` are called first. */
+  /** Exits the program like `process.exit`, calling its `exit` listeners first. */
   exit(why: string): void {
     try {
       this.#tellExit();
@@ -267,7 +266,7 @@ export class HostedProcess {
     this.end(new Error(`the program has ended with status ${this.exitCode ?? 0}: ${why}`));
   }
 
-  /** Ends the process at once, without telling the program. */
+  /** Terminates the process immediately, without notifying the program. */
   end(reason: Error): void {
     if (this.isDead) return;
     if (this.#unfinishedLine !== '') this.print('\n');
@@ -277,8 +276,8 @@ export class HostedProcess {
   }
 
   /**
-   * Called when the program uses a function that is not simulated. Many packages try such functions while they are loaded, to find out where
-   * they run, and ignore the error. Once the program serves clients, the error would look like a mistake of the program, so it ends the process.
+   * Called when the program uses a function that is not simulated. Many packages probe such functions at load time to detect their environment, and
+   * ignore the error. Once the program is serving clients, the error would look like a bug in the program, so the process is terminated instead.
    */
   refused(error: Error): void {
     this.print(`${error.message}\n`);
@@ -297,17 +296,17 @@ export class HostedProcess {
   }
 }
 
-/** Closes the HTTP parsers of all connections. Otherwise Node would keep each one in memory, with everything that it refers to. */
+/** Closes every connection's HTTP parser. Otherwise Node would retain each parser and everything it references. */
 function closeParsers(streams: Iterable<{ readonly parser?: { close(): void } | null }>): void {
   for (const { parser } of streams) parser?.close();
 }
 
-/** The error that `process.exit` throws, so that no more code of the program runs. */
+/** Thrown by `process.exit` to stop any further program code from running. */
 export class ProcessEnded extends Error {
   override readonly name = 'ProcessEnded';
 }
 
-/** Returns the stack of an error without the lines of this package, which say nothing about the program. */
+/** Returns an error's stack trace without this package's frames, which are irrelevant to the program. */
 function shownError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const lines = (error.stack ?? error.message).split('\n');

@@ -8,7 +8,7 @@ import { type ModuleExports, replacedModule } from './replaced-module.ts';
 import { listenerIn, optionsIn, type ServerClass, simulatedServer } from './simulated-server.ts';
 import type { HostedTimeout, HostedTimers } from './timers.ts';
 
-/** The interval at which slow requests are looked for, in milliseconds. It is Node's default for `connectionsCheckingInterval`. */
+/** How often to check for slow requests, in milliseconds. Matches Node's default for `connectionsCheckingInterval`. */
 const checkEveryMs = 30_000;
 
 interface ServerOptions {
@@ -16,18 +16,18 @@ interface ServerOptions {
   readonly connectionsCheckingInterval?: number;
 }
 
-/** A connection to an HTTP server, with the request that is being received or answered. */
+/** A connection to an HTTP server, along with its in-progress request. */
 interface ServedSocket {
   readonly socket: Socket;
-  /** The virtual time at which the server began to wait for the current request, in milliseconds. */
+  /** The virtual time at which the server started waiting for the current request, in milliseconds. */
   sinceMs: number;
   request: IncomingMessage | null;
   isAnswering: boolean;
 }
 
 /**
- * `node:http`. It is Node's own code with simulated sockets: servers accept any stream by their event `connection`, and agents choose the sockets
- * of clients.
+ * A version of `node:http` that runs Node's own code over simulated sockets. This works because servers accept any stream through their `connection`
+ * event, and clients get their sockets from agents.
  */
 export function hostedHttp(hosted: HostedProcess, net: HostedNet, timers: HostedTimers): ModuleExports {
   const ServerResponse = responseWithDate(() => hosted.machine.clock.wallMs());
@@ -50,7 +50,7 @@ export function hostedHttp(hosted: HostedProcess, net: HostedNet, timers: Hosted
   return withHttpClients(module, http.request, Agent);
 }
 
-/** Makes a class of HTTP/1 servers that end slow requests in virtual time. `accepted` is the event by which a server gets a new connection. */
+/** Creates an HTTP/1 server class that times out slow requests in virtual time. `accepted` is the event that signals a new connection. */
 export function requestServer(
   Simulated: ServerClass<http.Server>,
   accepted: 'connection' | 'secureConnection',
@@ -114,7 +114,7 @@ export function requestServer(
       });
     }
 
-    /** Ends connections whose clients take too long to send a request. */
+    /** Closes connections whose clients take too long to send a request. */
     #check(): void {
       for (const { socket, sinceMs, request } of this.#served.values()) {
         const limitMs = request === null ? this.headersTimeout : this.requestTimeout;
@@ -128,8 +128,8 @@ export function requestServer(
 }
 
 /**
- * A request that a server receives. Its parts arrive in separate ticks, as in Node, even if they came together. So a program that uses
- * `AsyncLocalStorage` loses its store before `end`, as in reality.
+ * An incoming request. As in Node, its parts are delivered in separate ticks even if they arrived together. A program that uses `AsyncLocalStorage`
+ * therefore loses its store before `end`, just as it would outside the simulation.
  */
 class ReceivedRequest extends http.IncomingMessage {
   #isFirst = true;
@@ -148,7 +148,7 @@ class ReceivedRequest extends http.IncomingMessage {
 }
 Object.defineProperty(ReceivedRequest, 'name', { value: 'IncomingMessage' });
 
-/** Adds the functions for clients, such as `request` and `get`, to a module like `node:http`. Agents of the class `Agent` make their sockets. */
+/** Adds client functions such as `request` and `get` to a module like `node:http`. The clients get their sockets from instances of `Agent`. */
 export function withHttpClients(
   module: ModuleExports,
   realRequest: typeof http.request,
@@ -159,7 +159,7 @@ export function withHttpClients(
     if (options.agent || typeof options.createConnection === 'function') return options;
     return { ...options, agent: module['globalAgent'] as http.Agent };
   };
-  /** Begins a request. The arguments are a URL, options or both, and then a callback. */
+  /** Starts a request. Accepts a URL, options or both, followed by a callback. */
   const request = (...given: readonly unknown[]): ClientRequest => {
     const [first, second] = given;
     const done = given.find((value) => typeof value === 'function') as
@@ -184,7 +184,8 @@ export function withHttpClients(
 }
 
 /**
- * Node's class of responses, with virtual time in the header `Date`. It can be called without `new`, because frameworks do so on their own objects.
+ * A subclass of Node's `ServerResponse` that uses virtual time for the `Date` header. It can be called without `new`, because some frameworks call it
+ * on their own objects.
  */
 function responseWithDate(wallMs: () => number): object {
   const writeHead = http.ServerResponse.prototype.writeHead as (...given: readonly unknown[]) => unknown;

@@ -18,14 +18,14 @@ import { listenerIn, optionsIn, type ServerClass, simulatedServer } from './simu
 import { type HostedTimers, longestDelayMs } from './timers.ts';
 import type { HostedTls } from './tls.ts';
 
-/** The time for which a connection with an unknown protocol stays open, in milliseconds. It is Node's default for `unknownProtocolTimeout`. */
+/** How long a connection with an unknown protocol stays open, in milliseconds. Matches Node's default for `unknownProtocolTimeout`. */
 const unknownProtocolMs = 10_000;
 
 interface Parts {
   readonly net: HostedNet;
   readonly tls: HostedTls;
   readonly timers: HostedTimers;
-  /** The class of responses of `node:http`. */
+  /** The `ServerResponse` class from `node:http`. */
   readonly ServerResponse: unknown;
 }
 
@@ -34,15 +34,15 @@ interface ClientOptions extends ConnectionOptions {
   readonly createConnection?: (authority: URL, options: object) => Socket;
 }
 
-/** Any function of Node, to be called with the arguments that a program gave to its replacement. */
+/** Any Node function to which a wrapper forwards the program's arguments. */
 type AnyFunction = (...given: readonly unknown[]) => unknown;
 
-/** The replacement of `node:http2`. It is Node's own code with simulated sockets. */
+/** A version of `node:http2` that runs Node's own code over simulated sockets. */
 export function hostedHttp2(hosted: HostedProcess, parts: Parts): ModuleExports {
   const { net, tls, timers, ServerResponse } = parts;
   const { clock } = hosted.machine;
 
-  /** Makes `ping` or `settings` of an HTTP/2 session measure the time until the answer in virtual time. Node would measure real time. */
+  /** Patches an HTTP/2 session's `ping` or `settings` method to report the round-trip time in virtual rather than real time. */
   const inVirtualTime = (session: Http2Session, name: 'ping' | 'settings'): void => {
     const real = session[name] as AnyFunction;
     const own: AnyFunction = (...given) => {
@@ -59,7 +59,7 @@ export function hostedHttp2(hosted: HostedProcess, parts: Parts): ModuleExports 
   };
 
   const adoptSession = (session: Http2Session, carrier: HostedSocket | null): void => {
-    // The field `socket` of an HTTP/2 session is only a proxy. Its method `setMaxListeners` returns the socket itself.
+    // An HTTP/2 session's `socket` property is only a proxy, but calling `setMaxListeners` on it returns the underlying socket.
     carry(session.socket.setMaxListeners(session.socket.getMaxListeners()), carrier, timers);
     useIdleTimer(session, carrier, timers);
     inVirtualTime(session, 'ping');
@@ -97,7 +97,7 @@ export function hostedHttp2(hosted: HostedProcess, parts: Parts): ModuleExports 
         };
         Reflect.apply(pushStream, stream, [...given.slice(0, -1), pushed]);
       },
-      // `respondWithFile` and `respondWithFD` are refused, because Node would read the file from the real disk.
+      // Block `respondWithFile` and `respondWithFD`, because Node would read the file from the real disk.
       respondWithFile: refusedFunction('http2.ServerHttp2Stream.respondWithFile'),
       respondWithFD: refusedFunction('http2.ServerHttp2Stream.respondWithFD'),
     });
@@ -109,8 +109,8 @@ export function hostedHttp2(hosted: HostedProcess, parts: Parts): ModuleExports 
 
       constructor(...given: readonly unknown[]) {
         const options = optionsIn<{ readonly unknownProtocolTimeout: number }>(given);
-        // Older versions of Node take the class of responses from `Http1ServerResponse`, and newer ones from `http1Options`. The long
-        // `unknownProtocolTimeout` switches off Node's own time-out, which uses real time.
+        // Older Node versions read the response class from `Http1ServerResponse`, and newer ones from `http1Options`. The very long
+        // `unknownProtocolTimeout` disables Node's own timeout, which uses real time.
         const own = { Http1ServerResponse: ServerResponse, http1Options: { ServerResponse } };
         super({ ...own, ...options, unknownProtocolTimeout: longestDelayMs }, listenerIn(given));
         this.#unknownProtocolMs = options.unknownProtocolTimeout ?? unknownProtocolMs;
@@ -129,7 +129,7 @@ export function hostedHttp2(hosted: HostedProcess, parts: Parts): ModuleExports 
     }
     return Http2Server as unknown as ServerClass<Made>;
   };
-  // Node does not export the classes of its HTTP/2 servers, so they are taken from two new servers.
+  // Node does not export its HTTP/2 server classes, so get them from two throwaway servers.
   const { constructor: RealServer } = http2.createServer();
   const { constructor: RealSecureServer } = http2.createSecureServer();
   const Http2Server = serverClass(simulatedServer(RealServer as ServerClass<Server>, net, { allowHalfOpen: true }));
@@ -174,8 +174,8 @@ export function hostedHttp2(hosted: HostedProcess, parts: Parts): ModuleExports 
 }
 
 /**
- * Delays the event `connect` of an HTTP/2 session until `carrier`, the simulated socket that carries its bytes, is connected. Node would emit
- * the event at once, because it believes that any stream other than its own sockets is already connected.
+ * Delays an HTTP/2 session's `connect` event until `carrier`, the underlying simulated socket, has connected. Node would emit the event immediately,
+ * because it assumes that any stream other than a native socket is already connected.
  */
 function connectLater(session: ClientHttp2Session, carrier: HostedSocket): void {
   const { emit } = session;
@@ -187,8 +187,8 @@ function connectLater(session: ClientHttp2Session, carrier: HostedSocket): void 
 }
 
 /**
- * Makes an HTTP/2 stream emit `response` before `data`, even if headers and data have arrived together. In Node, callbacks of `process.nextTick`
- * run between the two events.
+ * Makes an HTTP/2 stream emit `response` before `data`, even if the headers and data arrived together. In Node, `process.nextTick` callbacks run
+ * between the two events.
  */
 function giveResponseFirst(stream: ClientHttp2Stream): void {
   const { emit } = stream;

@@ -7,7 +7,7 @@ export interface SocketOptions {
   readonly onread?: ReadInto;
 }
 
-/** The option `onread`: received bytes are written into buffers of the program. */
+/** The `onread` option, which makes a socket read into buffers supplied by the program. */
 export interface ReadInto {
   readonly buffer: Uint8Array | (() => Uint8Array);
   callback(size: number, buffer: Uint8Array): unknown;
@@ -28,7 +28,10 @@ export interface ListenOptions {
   readonly signal?: AbortSignal;
 }
 
-/** Reads the arguments of `connect`: options, a path, or a port and a host, and then a callback. Node's own code passes them as one list. */
+/**
+ * Parses the arguments to `connect`: an options object, a path, or a port and host, followed by a callback. Node's internals pass them as a single
+ * array.
+ */
 export function connectArguments(given: readonly unknown[]): {
   readonly options: ConnectOptions;
   readonly done: (() => void) | undefined;

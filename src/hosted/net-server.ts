@@ -8,7 +8,7 @@ import { isPort, type ListenOptions, listenArguments, type SocketOptions } from 
 import type { HostedSocket, NetHost } from './net-socket.ts';
 import { systemError } from './system-error.ts';
 
-/** A server of `node:net` on the simulated network. */
+/** A `node:net` server on the simulated network. */
 export class HostedServer extends adoptingClass(EventEmitter) {
   maxConnections: number | undefined;
   listening = false;
@@ -23,7 +23,7 @@ export class HostedServer extends adoptingClass(EventEmitter) {
   #isReferenced = true;
   #connections = 0;
 
-  /** `given` are the arguments of `createServer`: options and a listener, both optional. */
+  /** `given` holds the arguments to `createServer`: an options object and a listener, both optional. */
   constructor(host: NetHost, given: readonly unknown[]) {
     super();
     this.#host = host;
@@ -126,8 +126,8 @@ export class HostedServer extends adoptingClass(EventEmitter) {
     const reach = path || isLoopback(address) ? 'local' : 'everywhere';
     const accept = (kernel: KernelSocket): void => {
       const { allowHalfOpen, highWaterMark } = this.#options;
-      // The socket is created outside the context of `listen`. As in Node, `AsyncLocalStorage` sees this context in the event `connection`, but
-      // not in the later events of the socket.
+      // Create the socket outside the async context of `listen`. As in Node, `AsyncLocalStorage` sees that context in the `connection` event but not
+      // in the socket's later events.
       const socket = hosted.scope.runInAsyncScope(() => this.#host.newSocket({ allowHalfOpen, highWaterMark }));
       this.#scope.runInAsyncScope(() => this.#accept(kernel, socket));
     };

@@ -14,37 +14,37 @@ import type { UnixSockets } from './unix-sockets.ts';
 
 type Done = (error?: Error | null) => void;
 
-/** The parts of a simulated process that its sockets and servers use. */
+/** The parts of a simulated process that are used by its sockets and servers. */
 export interface NetHost {
   readonly hosted: HostedProcess;
   readonly timers: HostedTimers;
   readonly lookup: Lookup;
   readonly unixSockets: UnixSockets;
   newSocket(options: SocketOptions): HostedSocket;
-  /** The socket that was last accepted or has last received bytes. */
+  /** The socket that most recently received data or was accepted. */
   active: HostedSocket | null;
 }
 
-/** A socket of `node:net` on the simulated network. */
+/** A `node:net` socket on the simulated network. */
 export class HostedSocket extends adoptingClass(Duplex) {
   connecting = false;
   bytesRead = 0;
   timeout: number | undefined;
   /** The server that accepted the socket. Node's HTTP code uses this field. */
   server: object | null = null;
-  /** Called when bytes arrive, so that HTTP servers can notice slow requests. */
+  /** Called when data arrives, so that HTTP servers can detect slow requests. */
   onBytes: (() => void) | null = null;
-  /** The time-outs that start again whenever this socket sends or receives bytes: its own, and those of the TLS and HTTP/2 objects that use it. */
+  /**
+   * The idle timers that reset whenever this socket sends or receives data: the socket's own timer, plus those of any TLS and HTTP/2 objects on top
+   * of it.
+   */
   readonly idleTimers: IdleTimer[] = [];
   readonly #host: NetHost;
   readonly #options: SocketOptions;
-  /** The context of `AsyncLocalStorage` in the events of this socket. It is the context in which the socket was connected. */
+  /** The `AsyncLocalStorage` context for this socket's events, captured when the socket connects. */
   #scope = new AsyncResource('TCPWRAP');
   #kernel: KernelSocket | null = null;
-  /**
-   * The address of the peer. Undefined until the program asks for it. As in Node, a closed socket only knows an address that the program has
-   * asked for before.
-   */
+  /** The peer's address, cached on first access. As in Node, a closed socket reports the address only if the program read it earlier. */
   #remote: AddressInfo | undefined;
   #local: AddressInfo | undefined;
   #isOpen = false;
@@ -56,7 +56,7 @@ export class HostedSocket extends adoptingClass(Duplex) {
   /** The virtual time at which data last arrived, in nanoseconds. */
   #receivedNs = -1;
   readonly #timer: IdleTimer;
-  /** The callback of a write that is not complete yet. It is called when the simulated kernel has taken all bytes. */
+  /** The pending write's callback. Called once the simulated kernel has accepted all of the data. */
   #drained: Done | null = null;
   #released: (() => void) | null = null;
 
@@ -160,7 +160,7 @@ export class HostedSocket extends adoptingClass(Duplex) {
 
   connect(...given: readonly unknown[]): this {
     const { options, done } = connectArguments(given);
-    // Node's own `connect` is only called for wrong arguments, because it then throws the usual error.
+    // If the arguments are invalid, call Node's `connect` so that it throws the usual error.
     if (!options.path && !isPort(options.port)) net.connect(options as TcpNetConnectOpts);
     if (done !== undefined) this.once('connect', done);
     if (this.destroyed) this.#beginAgain();
@@ -193,7 +193,7 @@ export class HostedSocket extends adoptingClass(Duplex) {
     return this;
   }
 
-  /** Takes over a connection that a server accepts. `released` is called when the socket has closed. */
+  /** Attaches this socket to a connection accepted by a server. `released` is called once the socket has closed. */
   accept(kernel: KernelSocket, isUnix: boolean, released: () => void): void {
     this.#isUnix = isUnix;
     this.#kernel = kernel;
@@ -274,7 +274,7 @@ export class HostedSocket extends adoptingClass(Duplex) {
     this.#scope.runInAsyncScope(action);
   }
 
-  /** Prepares a destroyed socket to connect again. Calling the constructor of `Duplex` on the socket resets the state of the stream. */
+  /** Prepares a destroyed socket to reconnect. Rerunning the `Duplex` constructor on the socket resets its stream state. */
   #beginAgain(): void {
     const isFlowing = this.readableFlowing === true;
     Reflect.deleteProperty(this, 'write');
@@ -297,14 +297,16 @@ export class HostedSocket extends adoptingClass(Duplex) {
     else this.#kernel = hosted.machine.sockets.connect({ host, port }, this.#events(address));
   }
 
-  /** Returns the handlers for the events of the simulated connection. `asked` is the address that the program wanted to reach, for error messages. */
+  /**
+   * Returns the event handlers for the simulated connection. `asked` is the address that the program tried to connect to, for use in error messages.
+   */
   #events(asked?: string): SocketEvents {
     return {
       opened: () => this.#enter(() => this.#opened()),
       received: (bytes) => this.#enter(() => this.#received(bytes)),
       ended: () => {
         const end = (): void => this.#enter(() => this.#ended());
-        // The end of the stream is reported in a later turn of the event loop than the last data, as in Node.
+        // As in Node, report the end of the stream in a later event loop turn than the last data.
         if (this.#receivedNs === this.#host.hosted.machine.clock.nowNs()) this.#host.hosted.inPhase('sockets', end);
         else end();
       },
@@ -328,7 +330,7 @@ export class HostedSocket extends adoptingClass(Duplex) {
     for (const timer of this.idleTimers) timer.refresh();
   }
 
-  /** Finds the messages in sent or received bytes, and adds them to the trace of the node. */
+  /** Extracts messages from sent or received data and adds them to the node's trace. */
   #trace(what: TracedMessage['what'], { local, remote }: KernelSocket, bytes: Uint8Array): void {
     const { trace } = this.#host.hosted.machine;
     if (trace === undefined || trace === null) return;
@@ -354,7 +356,7 @@ export class HostedSocket extends adoptingClass(Duplex) {
   #ended(): void {
     if (this.destroyed) return;
     this.push(null);
-    // `read(0)` makes the stream notice its end even if the program does not read.
+    // `read(0)` makes the stream detect EOF even if the program is not reading.
     this.read(0);
     this.#host.hosted.forget(this);
   }
@@ -401,7 +403,7 @@ export class HostedSocket extends adoptingClass(Duplex) {
     });
   }
 
-  /** Makes all writes fail after the peer has ended the connection, unless the option `allowHalfOpen` is set. */
+  /** Makes all writes fail once the peer has closed its end of the connection, unless `allowHalfOpen` is set. */
   #refuseWritesAfterEnd(): void {
     if (this.allowHalfOpen) return;
     this.write = (_: unknown, ...rest: readonly unknown[]): boolean => {

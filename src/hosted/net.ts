@@ -15,8 +15,8 @@ export interface HostedNet {
   connect(...given: readonly unknown[]): HostedSocket;
   createServer(...given: readonly unknown[]): HostedServer;
   /**
-   * Returns the socket that was last accepted or has last received bytes. While Node's own code for TLS and HTTP/2 handles such an event, this
-   * is the socket that it works for.
+   * Returns the socket that most recently received data or was accepted. While Node's TLS or HTTP/2 code is handling such an event, this is the
+   * socket it is operating on.
    */
   active(): HostedSocket | null;
 }

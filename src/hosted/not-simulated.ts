@@ -2,12 +2,12 @@ import { recognizeCopies } from '../base/errors.ts';
 import { reportRefusal } from './current.ts';
 import { type ModuleExports, setOwn } from './replaced-module.ts';
 
-/** Thrown by functions of Node that would lead a program out of its simulation. */
+/** Thrown by Node functions that would let a program escape the simulation. */
 export class NotSimulated extends Error {
   override readonly name = 'NotSimulated';
   readonly code = 'ERR_NOT_SIMULATED';
 
-  /** `what` is the function, such as `child_process.spawn`. The message names the line of the program that calls it. */
+  /** `what` is the function's name, such as `child_process.spawn`. The message includes the program's call site. */
   constructor(what: string) {
     super(`${what} is not simulated${callerOf(new Error(what).stack)}`);
   }
@@ -17,7 +17,7 @@ export class NotSimulated extends Error {
   }
 }
 
-/** The first line of a stack that belongs to the program: ` (called at /srv/shop/server.js:12:3)`. */
+/** Formats the first stack frame that belongs to the program: ` (called at /srv/shop/server.js:12:3)`. */
 function callerOf(stack = ''): string {
   const lines = stack.split('\n').filter((line) => line.startsWith('    at '));
   const line = lines.find((each) => !each.includes(import.meta.dirname) && !/\(?node:/.test(each));
@@ -26,8 +26,8 @@ function callerOf(stack = ''): string {
 }
 
 /**
- * Makes a copy of a module of Node whose functions and classes refuse to be called. Packages can still load the module and read its constants,
- * which many do only to find out where they run. The functions in `allowed` are harmless and work.
+ * Wraps a built-in Node module so that its functions and classes throw when called. Packages can still load the module and read its constants, which
+ * many do just to detect their environment. The functions in `allowed` are harmless and work normally.
  */
 export function refusedModule(name: string, module: object, allowed: readonly string[] = []): object {
   return new Proxy(module, {
@@ -48,7 +48,7 @@ export function refusedFunction(what: string, value: object = () => undefined): 
   return new Proxy(value, { apply: refuse, construct: refuse });
 }
 
-/** Adds to `own` each function of the module `real` that it lacks, except the harmless ones. The added functions only throw an error. */
+/** Adds a throwing stub to `own` for each function in `real` that `own` does not define, except those listed in `harmless`. */
 export function refuseOthers(own: ModuleExports, real: object, prefix: string, harmless: ReadonlySet<string>): void {
   for (const name of Object.getOwnPropertyNames(real)) {
     if (Object.hasOwn(own, name) || harmless.has(name)) continue;

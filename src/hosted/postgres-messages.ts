@@ -1,7 +1,7 @@
-/** A message of PostgreSQL's protocol: a letter, the length of the rest, and the body. */
+/** A PostgreSQL protocol message: a type byte, a length and a body. */
 export type PostgresMessage = Buffer;
 
-/** Makes a message. Texts in the body end with a zero byte. */
+/** Builds a message. Strings in the body are NUL-terminated. */
 export function message(letter: string, ...parts: readonly (string | Uint8Array)[]): PostgresMessage {
   const body = Buffer.concat(parts.map((part) => (typeof part === 'string' ? Buffer.from(`${part}\0`) : part)));
   return Buffer.concat([Buffer.from(letter), int32(body.length + 4), body]);
@@ -17,7 +17,7 @@ export function letterOf(given: PostgresMessage): string {
   return String.fromCharCode(given[0] ?? 0);
 }
 
-/** Splits bytes into whole messages. Returns the bytes of an unfinished message as `rest`. */
+/** Splits bytes into complete messages. Any trailing partial message is returned as `rest`. */
 export function splitMessages(bytes: Buffer): { readonly messages: readonly PostgresMessage[]; readonly rest: Buffer } {
   const messages: PostgresMessage[] = [];
   let at = 0;
@@ -30,7 +30,7 @@ export function splitMessages(bytes: Buffer): { readonly messages: readonly Post
   return { messages, rest: bytes.subarray(at) };
 }
 
-/** The texts at the beginning of a message's body, each of which ends with a zero byte. */
+/** Reads the NUL-terminated strings at the start of a message body. */
 export function textsIn(given: PostgresMessage, count: number, from = 5): readonly string[] {
   const texts: string[] = [];
   for (let at = from; texts.length < count; ) {
@@ -41,7 +41,7 @@ export function textsIn(given: PostgresMessage, count: number, from = 5): readon
   return texts;
 }
 
-/** The fields of an error or a notice, by their letters: `C` is the code, and `M` the message. */
+/** The fields of an error or notice, keyed by field type. For example, `C` is the code and `M` is the message. */
 export function fieldsOf(given: PostgresMessage): ReadonlyMap<string, string> {
   const fields = new Map<string, string>();
   for (let at = 5; given[at] !== 0 && at < given.length; ) {
@@ -57,7 +57,7 @@ export function errorMessage(severity: 'ERROR' | 'FATAL', code: string, text: st
   return message('E', ...fields, Buffer.alloc(1));
 }
 
-/** The columns of a row; null for SQL's `null`. */
+/** A row's column values, with SQL `NULL` as null. */
 export function columnsOf(row: PostgresMessage): readonly (string | null)[] {
   const columns: (string | null)[] = [];
   let at = 7;

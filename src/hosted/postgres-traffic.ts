@@ -1,23 +1,23 @@
 import { columnsOf, fieldsOf, letterOf, type PostgresMessage, splitMessages, textsIn } from './postgres-messages.ts';
 
-/** The greatest number of characters of a statement or an answer that a trace shows. */
+/** The maximum length of a statement or response in a trace, in characters. */
 const longestText = 200;
 
-/** The version of the protocol in the first message of a session. The numbers above it ask for encryption, or to cancel a request. */
+/** The protocol version in a session's startup message. Higher values in that field request encryption or cancellation. */
 const protocolVersion = 3;
 
-/** Reads one direction of a connection to a PostgreSQL server, and describes each request and each answer in a few words. */
+/** Reads one direction of a PostgreSQL connection and summarizes each request or response. */
 export class PostgresTraffic {
   readonly #tell: (text: string) => void;
   readonly #isClient: boolean;
   #bytes: Buffer = Buffer.alloc(0);
   #hasStarted: boolean;
-  /** The SQL of the prepared statements, by their names. */
+  /** The SQL text of each prepared statement, keyed by name. */
   readonly #statements = new Map<string, string>();
   #texts: string[] = [];
   #rows: string[] = [];
 
-  /** Returns a reader if these first bytes belong to such a connection, and otherwise null. */
+  /** Returns a reader if a connection's first bytes look like the PostgreSQL protocol, or null otherwise. */
   static recognize(bytes: Buffer, tell: (text: string) => void): PostgresTraffic | null {
     const isClient = bytes.length >= 8 && isGreeting(bytes.readInt32BE(4));
     const isServer = /^(?:N$|N?R\0\0\0)/.test(bytes.toString('latin1', 0, 5));
@@ -41,12 +41,12 @@ export class PostgresTraffic {
     }
   }
 
-  /** Skips what comes before messages with letters. Returns whether it has arrived. */
+  /** Skips one step of the handshake that precedes the typed messages. Returns false if more bytes are needed. */
   #start(): boolean {
     const bytes = this.#bytes;
     if (bytes.length === 0) return false;
     if (!this.#isClient) {
-      // A single `N` refuses encryption.
+      // A lone `N` means that the server refused encryption.
       this.#hasStarted = letterOf(bytes) !== 'N';
       if (!this.#hasStarted) this.#bytes = bytes.subarray(1);
       return true;
@@ -93,12 +93,12 @@ export class PostgresTraffic {
   }
 }
 
-/** Whether a client's first message has this number: a version of the protocol, or a request for encryption. */
+/** Whether `code` can begin a client's first message: a protocol version or an encryption request. */
 function isGreeting(code: number): boolean {
   return code >> 16 === protocolVersion || code === 80_877_103 || code === 80_877_104;
 }
 
-/** The values of a message `Bind`, in SQL. `from` is the place after the names. */
+/** The parameter values in a `Bind` message, as SQL literals. `from` is the offset just past the portal and statement names. */
 function valuesIn(bind: PostgresMessage, from: number): readonly string[] {
   const formats = bind.readInt16BE(from);
   let at = from + 2 + 2 * formats;

@@ -3,9 +3,9 @@ import { constants } from 'node:os';
 import { Readable, Writable } from 'node:stream';
 import { type HostedProcess, ProcessEnded } from './hosted-process.ts';
 
-/** The parameters of a program's start. */
+/** A program's startup parameters. */
 export interface ProgramStart {
-  /** The number of times that the node was started, from 1. */
+  /** The node's start count, beginning at 1. */
   readonly start: number;
   readonly environment: Readonly<Record<string, string>>;
   readonly arguments: readonly string[];
@@ -19,7 +19,7 @@ const emitterMethods = Object.getOwnPropertyNames(EventEmitter.prototype).filter
   (name) => name !== 'constructor' && typeof (EventEmitter.prototype as never)[name] === 'function',
 );
 
-/** The object `process` of a program. Everything that is not replaced here comes from the real process. */
+/** Creates a program's `process` object. Anything not overridden here is inherited from the real process. */
 export function processObject(hosted: HostedProcess, started: ProgramStart): NodeJS.Process {
   const { clock } = hosted.machine;
   const emitter = new EventEmitter();
@@ -97,12 +97,12 @@ function highResolutionTime(nowNs: () => number) {
   return Object.assign(hrtime, { bigint: () => BigInt(nowNs()) });
 }
 
-/** The variables of the environment, which are always strings. */
+/** Creates `process.env`, which coerces all values to strings. */
 function environmentOf(variables: Readonly<Record<string, string>>): NodeJS.ProcessEnv {
   return new Proxy({ ...variables }, { set: (target, name, value) => Reflect.set(target, name, String(value)) });
 }
 
-/** The standard output or error output of the program. Its text becomes the log of the node. */
+/** The program's stdout or stderr. Output goes to the node's log. */
 function outputOf(hosted: HostedProcess, fd: number): Writable {
   const stream = new Writable({
     decodeStrings: false,

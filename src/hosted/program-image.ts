@@ -5,12 +5,12 @@ import type { DiskImage, FileSystem } from '../base/file-system.ts';
 const emptyDirectory: DiskImage = { kind: 'directory', list: () => [] };
 
 /**
- * Fills the disk of a machine with what a program finds at its first start: its package folder, its packages, and a few empty directories. Nothing
- * else exists, so that the program behaves the same everywhere. Changes never reach the real disk.
+ * Populates a machine's disk for a program's first start, with the program's package folder, its packages and a few empty directories. Nothing else
+ * exists, so the program behaves the same on every host. Changes never reach the real disk.
  */
 export function provideProgramFiles(files: FileSystem, folder: string, home: string): void {
   files.provide(folder, imageOf(folder));
-  // The packages of a program may also be in `node_modules` of a folder that contains the program's folder.
+  // A program's packages may also be in the `node_modules` of an ancestor directory.
   for (let outer = dirname(folder); outer !== dirname(outer); outer = dirname(outer)) {
     const packages = join(outer, 'node_modules');
     if (existsSync(packages)) files.provide(packages, imageOf(packages));
@@ -21,11 +21,10 @@ export function provideProgramFiles(files: FileSystem, folder: string, home: str
 function imageOf(folder: string): DiskImage {
   const list = () => {
     const images: [string, DiskImage][] = [];
-    // The names are sorted, because the order of a real directory differs between machines.
+    // Sort the names, because directory order varies between machines.
     for (const name of readdirSync(folder).sort()) {
       const path = join(folder, name);
-      // `statSync` follows links, so a link is replaced by its target. A link to a folder that contains the link itself is left out, because
-      // copying it would never end.
+      // `statSync` follows symlinks, so each link is replaced by its target. Links to an ancestor directory are skipped to avoid infinite recursion.
       const found = statSync(path, { throwIfNoEntry: false });
       if (found?.isFile() === true)
         images.push([name, { kind: 'file', size: () => found.size, read: () => readFileSync(path) }]);

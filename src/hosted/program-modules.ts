@@ -9,7 +9,7 @@ import { NotSimulated } from './not-simulated.ts';
 import { programCode, programSource } from './program-source.ts';
 import { translator } from './translated-code.ts';
 
-/** A module of a program, in the form that `require.cache` shows. */
+/** A program's module, as it appears in `require.cache`. */
 interface ProgramModule {
   exports: unknown;
   readonly id: string;
@@ -22,7 +22,7 @@ interface ProgramModule {
   require: ((id: string) => unknown) | null;
 }
 
-/** An ES module that is being loaded, and the module that it waits for. */
+/** An ES module that is still loading, and the module it is waiting for. */
 interface Loading {
   done: Promise<unknown>;
   waitsFor: string | null;
@@ -30,20 +30,17 @@ interface Loading {
 
 export interface ProgramModulesOptions {
   readonly globals: HostedGlobals;
-  /** Returns one of Node's own modules as the program gets it. `name` does not begin with `node:`. */
+  /** Returns the program's version of a built-in Node module. `name` excludes the `node:` prefix. */
   readonly builtin: (name: string) => unknown;
-  /**
-   * Called with the file name and the line of each block of the program's own code that is executed, such as `server.ts:12`. Null if these are
-   * not needed.
-   */
+  /** Called with the location of each executed block in the program's own code, such as `server.ts:12`. Null if coverage is not needed. */
   readonly reached: ((place: string) => void) | null;
-  /** Modules that the harness gives to the program, by the names that the program imports. */
+  /** Modules that the harness provides to the program, keyed by import specifier. */
   readonly given?: ReadonlyMap<string, unknown>;
 }
 
-/** The files that modules import, by the importer and the name. All processes of this thread share them, because looking for a file is slow. */
+/** Resolved import paths, keyed by importer and specifier. All processes on this thread share this cache, because resolution is slow. */
 const imported = new Map<string, string>();
-/** The real `require` of each module, which finds the files of packages. */
+/** Each module's real `require`, used to resolve packages. */
 const realRequires = new Map<string, NodeJS.Require>();
 
 function realRequire(importer: string): NodeJS.Require {
@@ -55,14 +52,14 @@ function fileOf(id: string, importer: string): string {
   try {
     return realRequire(importer).resolve(path);
   } catch (error) {
-    // Node's `require` finds neither TypeScript files nor packages that have only ES modules, so these are searched by the rules of `import`.
+    // Node's `require` cannot resolve TypeScript files or ESM-only packages, so fall back to the `import` resolution rules.
     const found = translator.esmResolve(path, { parentURL: pathToFileURL(importer).href, try: true });
     if (found === undefined) throw error;
     return fileURLToPath(found);
   }
 }
 
-/** The modules of one process: each process has its own copies, as in reality. */
+/** The modules loaded by one process. As in real Node, each process has its own copies. */
 export class ProgramModules {
   readonly #options: ProgramModulesOptions;
   readonly #modules: Record<string, ProgramModule> = Object.create(null);
@@ -74,7 +71,7 @@ export class ProgramModules {
     this.#options = options;
   }
 
-  /** Makes the function `require` for the module `importer`. */
+  /** Creates the `require` function for the module `importer`. */
   requireFrom(importer: string): NodeJS.Require {
     const { resolve, extensions } = realRequire(importer);
     const require = (id: string): unknown => this.#known(id) ?? this.#load(this.#resolve(id, importer), null);
@@ -88,7 +85,7 @@ export class ProgramModules {
     }) as unknown as NodeJS.Require;
   }
 
-  /** Runs the first module of the process, and resolves to its exports. */
+  /** Runs the process's entry module and resolves to its exports. */
   async runFirst(file: string): Promise<unknown> {
     if (!programSource(file).isAsync) return this.#load(file, null);
     await this.#startLoading(file).done;
@@ -116,7 +113,7 @@ export class ProgramModules {
   }
 
   #startLoading(file: string): Loading {
-    // A module is stored before it is loaded, because it may import itself through other modules.
+    // Register the module before loading it, because it may import itself indirectly.
     const loading = { done: Promise.resolve<unknown>(null), waitsFor: null };
     this.#loading.set(file, loading);
     loading.done = Promise.resolve(this.#evaluate(file, false, null));
@@ -124,7 +121,8 @@ export class ProgramModules {
   }
 
   /**
-   * Whether the modules import each other in a circle: `file` already waits for `importer`. Then the importer gets what `file` has exported so far.
+   * Whether an import is circular, meaning that `file` is already waiting for `importer`. In that case, the importer gets whatever `file` has
+   * exported so far.
    */
   #isCircle(file: string, importer: string): boolean {
     let waiting: string | null = file;
@@ -132,7 +130,7 @@ export class ProgramModules {
     return waiting === importer;
   }
 
-  /** Returns a module that comes from Node or from the harness, or undefined if it is a file of the program. */
+  /** Returns a module provided by Node or the harness, or undefined if `id` refers to one of the program's files. */
   #known(id: string): unknown {
     return (
       this.#options.given?.get(id) ?? (isBuiltin(id) ? this.#options.builtin(id.replace(/^node:/, '')) : undefined)
@@ -151,7 +149,7 @@ export class ProgramModules {
     return this.#modules[file]?.exports;
   }
 
-  /** Runs a module. Returns a promise if its code waits for something. */
+  /** Runs a module. Returns a promise if the module is asynchronous. */
   #evaluate(file: string, mustBeSync: boolean, parent: ProgramModule | null): unknown {
     const require = this.requireFrom(file);
     const module: ProgramModule = {
@@ -198,7 +196,7 @@ export class ProgramModules {
     return Reflect.apply(code, exports, [exports, require, module, filename, path, importOther, resolveOther, report]);
   }
 
-  /** The namespace that `import * as` returns for a CommonJS module or one of Node's own. */
+  /** The namespace object that `import * as` returns for a CommonJS or built-in module. */
   #namespaceOf(exports: unknown, importer: string): unknown {
     const isTranslated = (exports as { readonly __esModule?: unknown } | null | undefined)?.__esModule === true;
     if (isTranslated && programSource(importer).importsLikeCompilers) return exports;

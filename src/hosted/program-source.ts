@@ -5,41 +5,42 @@ import { entryOf } from '../base/multimap.ts';
 import { globalNames } from './globals.ts';
 import { translatedCode } from './translated-code.ts';
 
-/** The names of the variables that each module has for itself, such as `exports`. They are parameters of the function around the module's code. */
+/** The names of the per-module variables, such as `exports`. They are the parameters of the module's wrapper function. */
 const moduleParameters = [
   ...['exports', 'require', 'module', '__filename', '__dirname'],
   ...['jitiImport', 'jitiESMResolve', 'raftChaosReached'],
 ];
 
-/** A file of a program with code. */
+/** One of a program's source files. */
 export interface ProgramSource {
-  /** Whether the exports of the file are the namespace that `import` returns. Otherwise they are the default export in a new namespace. */
+  /** Whether the file's exports are themselves the namespace that `import` returns. If not, they become the default export of a new namespace. */
   readonly hasNamespace: boolean;
   /**
-   * Whether default imports in this file work as in code that TypeScript has compiled. This only matters for imports of a CommonJS module that
-   * was compiled from an ES module. The default import is then its export `default`. In Node's ES modules it is the object with all exports.
+   * Whether default imports in this file follow the TypeScript compiler's interop rules. This matters only when importing a CommonJS module that was
+   * compiled from an ES module. Under those rules, the default import is the module's `default` export. In Node's ES modules, it is the whole exports
+   * object.
    */
   readonly importsLikeCompilers: boolean;
-  /** Whether the code may wait while it is loaded, for instance for its imports. */
+  /** Whether the module may load asynchronously, for example to await its imports. */
   readonly isAsync: boolean;
   readonly text: string;
 }
 
 /**
- * The compiled code of a file as a function of the values of the globals. It returns a function that takes the values of `moduleParameters` and runs
- * the module.
+ * A file's compiled code. It accepts the values of the globals and returns a second function, which accepts the values for `moduleParameters` and
+ * runs the module.
  */
 type ProgramCode = (...globals: readonly unknown[]) => (...values: readonly unknown[]) => unknown;
 
 /** Options for compiling a file. */
 interface CodeKind {
-  /** Whether the file is loaded by `require`, so that its code cannot use `await` outside functions. */
+  /** Whether the file is loaded with `require`, which rules out top-level `await`. */
   readonly mustBeSync: boolean;
-  /** Whether the code reports the line of each block that is executed. */
+  /** Whether to instrument the code to report the line of each executed block. */
   readonly isWatched: boolean;
 }
 
-// All processes of this thread share the sources and their code.
+// Sources and compiled code are shared by all processes on this thread.
 const sources = new Map<string, ProgramSource>();
 const codes = new Map<string, ProgramCode>();
 
@@ -51,19 +52,22 @@ export function programCode(file: string, kind: CodeKind): ProgramCode {
   return entryOf(codes, `${kind.mustBeSync} ${kind.isWatched} ${file}`, () => compile(file, kind));
 }
 
-/** Recognizes the code of an ES module by its syntax. Node does the same if a package does not say which kind of modules it has. */
+/** Detects an ES module by its syntax. Node does the same when a package does not declare its module type. */
 const usesModuleSyntax = /^\s*(import|export)(\s+\w|\s*[{*'"])/m;
 
 /**
- * Matches the calls of `import()` in CommonJS code. These calls are replaced, because they would load modules outside the simulation. A match in
- * a comment does no harm.
+ * Matches `import()` calls in CommonJS code. These calls are rewritten because they would load modules outside the simulation. A match inside a
+ * comment is harmless.
  */
 const dynamicImport = /(?<![.\w$])import\s*\(/g;
 
-/** Finds the text before a call of `import()` in code that a program makes from text: `new Function('name', 'return import(name)')`. */
+/**
+ * Matches the text that precedes an `import()` call in code generated with `eval` or `new Function`, as in
+ * `new Function('name', 'return import(name)')`.
+ */
 const beforeCodeInText = /\b(Function|eval)\s*\([^()]*$/;
 
-/** Replaces the calls of `import()` in code that a program makes from text. Translated code has no other calls of `import()` left. */
+/** Rewrites `import()` calls in code generated with `eval` or `new Function`. These are the only `import()` calls that remain after transpilation. */
 function withImportsInText(code: string): string {
   return code.replace(dynamicImport, (call, at: number) =>
     beforeCodeInText.test(code.slice(Math.max(0, at - 200), at)) ? 'jitiImport(' : call,
@@ -97,13 +101,13 @@ function compile(filename: string, { mustBeSync, isWatched }: CodeKind): Program
       : text.replace(dynamicImport, 'jitiImport(');
   const body = isAsync ? `return (async () => {${code}\n})()` : code;
   const head = `(function (${globalNames.join(', ')}) { return function (${moduleParameters.join(', ')}) {`;
-  // The negative offset accounts for the text that is added before the code, so that errors name the right columns of the file.
+  // The negative offset compensates for the wrapper prefix, so errors report the correct columns.
   return new Script(`${head}${body}\n}; })`, { filename, columnOffset: -head.length }).runInThisContext();
 }
 
 const packageTypes = new Map<string, string | null>();
 
-/** The field `type` in the `package.json` of a file or folder. Null if there is no such field. */
+/** The `type` field from the nearest `package.json` above a file or folder. Null if the field is absent. */
 function packageType(path: string): string | null {
   const folder = dirname(path);
   let type = packageTypes.get(folder);

@@ -11,23 +11,23 @@ import { processObject } from './process-object.ts';
 import { ProgramModules } from './program-modules.ts';
 import { hostedTimers } from './timers.ts';
 
-/** The package undici, with which Node itself implements `fetch`. */
+/** The path to undici, the package that Node uses to implement `fetch`. */
 const undiciFile = createRequire(import.meta.url).resolve('undici');
 
 export interface ProgramOptions {
-  /** The path of the program, or of a module whose functions the harness calls. */
+  /** The path to the program, or to a module whose functions the harness calls. */
   readonly file: string;
   readonly environment: Readonly<Record<string, string>>;
   readonly arguments: readonly string[];
-  /** The number of times that the node was started, from 1. */
+  /** The node's start count, beginning at 1. */
   readonly start: number;
-  /** Whether the process ends when it has nothing left to wait for. False if the harness calls the functions of its module. */
+  /** Whether the process exits when it has nothing left to wait for. False if the harness calls into the module. */
   readonly endsWhenIdle?: boolean;
-  /** Modules that the harness gives to the program, by the names that the program imports. */
+  /** Modules that the harness provides to the program, keyed by import specifier. */
   readonly given?: ReadonlyMap<string, unknown>;
 }
 
-/** An unmodified Node.js program on a simulated machine: its code runs as it is, on virtual time and the simulated network. */
+/** An unmodified Node.js program running on a simulated machine, with virtual time and a simulated network. */
 export class Program {
   readonly process: HostedProcess;
   readonly #modules: ProgramModules;
@@ -56,8 +56,7 @@ export class Program {
       reached: machine.reached ?? null,
       ...(given === undefined ? {} : { given }),
     });
-    // The function `jitiImport`, which replaces `import()`, is also a global. Functions that a program makes from text, as with `new Function`,
-    // can only use globals.
+    // Also expose `jitiImport`, the replacement for `import()`, as a global. Code generated with `new Function` and the like can access only globals.
     shareGlobal('jitiImport');
     Object.defineProperty(globals, 'jitiImport', { value: (id: string) => modules.import(id, file) });
     this.process = hosted;
@@ -65,19 +64,19 @@ export class Program {
     this.#file = file;
   }
 
-  /** Runs the program. Resolves to the exports of its first module. */
+  /** Runs the program. Resolves to its entry module's exports. */
   run(): Promise<unknown> {
     const { clock } = this.process.machine;
     return clock.promise((resolve) => {
       this.process.later(0, () => {
         this.process.phase = 'timers';
-        // The promise needs no handler for errors, because an error of the first module is handled like any uncaught error.
+        // No rejection handler is needed, because an error in the entry module is handled like any other uncaught error.
         void this.#modules.runFirst(this.#file).then(resolve);
       });
     });
   }
 
-  /** Resolves once the program listens on this port. Rejects if it ends before, or takes longer than `timeoutMs`. */
+  /** Resolves once the program is listening on `port`. Rejects if the program exits first or takes longer than `timeoutMs`. */
   serves(port: number, timeoutMs: number): Promise<void> {
     const { process } = this;
     const others: number[] = [];
@@ -100,7 +99,7 @@ export class Program {
     });
   }
 
-  /** Returns one of Node's modules as the program gets it. */
+  /** Returns the program's version of a built-in Node module. */
   builtin(name: string): unknown {
     return this.#modules.requireFrom(this.#file)(`node:${name}`);
   }

@@ -1,25 +1,25 @@
-/** The greatest number of characters of a command or an answer that a trace shows. */
+/** The maximum length of a command or reply in a trace, in characters. */
 const longestText = 200;
 
-/** The greatest number of characters of one argument, such as a script. */
+/** The maximum length of a single argument in a trace, in characters. Arguments such as scripts can be long. */
 const longestArgument = 60;
 
-/** A value of Redis's protocol in words, and the place after it. */
+/** A Redis protocol value rendered as text, and the offset just past it. */
 interface ParsedValue {
   readonly text: string;
   readonly end: number;
 }
 
-/** Reads one direction of a connection to a Redis server, and describes each command and each answer in a few words. */
+/** Reads one direction of a Redis connection and summarizes each command or reply. */
 export class RedisTraffic {
   readonly #tell: (text: string) => void;
   readonly #isClient: boolean;
   #bytes: Buffer = Buffer.alloc(0);
 
-  /** Returns a reader if these first bytes belong to such a connection, and otherwise null. */
+  /** Returns a reader if a connection's first bytes look like the Redis protocol, or null otherwise. */
   static recognize(bytes: Buffer, tell: (text: string) => void): RedisTraffic | null {
     const beginning = bytes.toString('latin1', 0, longestText);
-    // Only the answer to `HELLO` is a list whose first word is `server`.
+    // An array that starts with `server` is the reply to `HELLO`, not a command.
     const isClient = /^\*\d+\r\n\$\d+\r\n(?!server\r)[a-z]/i.test(beginning);
     return isClient || /^[-+:$*%_#,][^\r\n]*\r\n/.test(beginning) ? new RedisTraffic(isClient, tell) : null;
   }
@@ -41,7 +41,7 @@ export class RedisTraffic {
   }
 }
 
-/** Parses the value that begins at this place. Null if it is not complete. */
+/** Parses the value at offset `from`. Returns null if the value is incomplete. */
 function parsed(bytes: Buffer, from: number): ParsedValue | null {
   const lineEnd = bytes.indexOf('\r\n', from);
   if (lineEnd < 0) return null;

@@ -1,9 +1,9 @@
-/** The exports of a module, as programs get them. */
+/** A module's exports, as seen by programs. */
 export type ModuleExports = Record<string, unknown>;
 
 /**
- * Makes a copy of one of Node's modules in which `own` replaces some exports. The copy is a plain object, because packages copy and enumerate
- * modules. All other exports are read only when they are used, since reading some of them prints a warning.
+ * Copies a built-in Node module, overriding some exports with those in `own`. The copy is a plain object, because packages copy and enumerate
+ * modules. The remaining exports are read lazily, since accessing some of them prints a warning.
  */
 export function replacedModule(module: object, own: ModuleExports): ModuleExports {
   const copy: ModuleExports = {};

@@ -13,8 +13,8 @@ interface ConnectionOptions {
 }
 
 /**
- * Makes a variant of one of Node's server classes that listens on the simulated network. The event `connection` passes each simulated socket to
- * Node's own code. `defaults` are the default options for the connections.
+ * Creates a variant of a Node server class that listens on the simulated network. Each simulated socket is handed to Node's own code through the
+ * `connection` event. `defaults` holds the default connection options.
  */
 export function simulatedServer<Made extends Server>(
   Real: ServerClass<Made>,
@@ -29,7 +29,7 @@ export function simulatedServer<Made extends Server>(
     constructor(...given: readonly unknown[]) {
       super(...given);
       this.#options = { ...defaults, ...optionsIn<ConnectionOptions>(given) };
-      // Node's own listener of the event `listening` is removed, because it would watch for slow requests by real timers.
+      // Remove Node's own `listening` listener, because it would use real timers to check for slow requests.
       this.removeAllListeners('listening');
     }
 
@@ -52,8 +52,8 @@ export function simulatedServer<Made extends Server>(
       if (inner?.listening !== true) return super.close(done) ?? this;
       if (done !== undefined) this.once('close', done);
       this.#isClosing = true;
-      // Node's own `close` is called because it ends idle connections. The event `close` that it emits in the next tick is ignored, because
-      // other connections may still be open.
+      // Call Node's `close` to shut down idle connections. The `close` event that it emits on the next tick is ignored, because other connections may
+      // still be open.
       super.close();
       inner.close(() => {
         this.#isClosing = false;
@@ -63,7 +63,7 @@ export function simulatedServer<Made extends Server>(
     }
 
     override emit(name: string | symbol, ...values: readonly unknown[]): boolean {
-      // The event `close` of Node's own server is ignored. That server has never listened, so it does not wait until the connections are closed.
+      // Ignore the `close` event from Node's own server. That server never listened, so it does not wait for the connections to close.
       if (name === 'close' && this.#isClosing) return false;
       return Reflect.apply(super.emit, this, [name, ...values]);
     }
@@ -101,7 +101,7 @@ export function simulatedServer<Made extends Server>(
   return SimulatedServer as unknown as ServerClass<Made>;
 }
 
-/** Finds the options among the arguments of a function of Node. Their place differs, and they may be missing. */
+/** Finds the options object among a Node function's arguments. Its position varies, and it may be absent. */
 export function optionsIn<Options extends object>(given: readonly unknown[]): Partial<Options> {
   return (given.find((value) => typeof value === 'object' && value !== null) ?? {}) as Partial<Options>;
 }

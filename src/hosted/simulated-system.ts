@@ -15,16 +15,16 @@ import { programEnvironment } from '../system/program.ts';
 import type { HostedProcess } from './hosted-process.ts';
 import { Program } from './program.ts';
 
-/** The module that defines a system. Its clients are loaded from it in each simulation. */
+/** The module that defines a system. Each simulation loads the system's clients from it. */
 export interface SystemModule {
   readonly file: string;
-  /** The modules of this package, by the names that the system's module imports. */
+  /** This package's modules, keyed by the specifiers that the system's module uses to import them. */
   readonly ownModules: ReadonlyMap<string, unknown>;
 }
 
 /**
- * Makes a system ready for simulations: its nodes run on simulated machines, and the functions of its definition, such as its clients, run on virtual
- * time. The module that defines the system is loaded again on each machine. If `module` is null, the functions of `definition` itself are called.
+ * Prepares a system for simulation. Its nodes run on simulated machines, and the functions in its definition, such as its clients, run in virtual
+ * time. Each machine loads its own copy of the system's module. If `module` is null, the functions in `definition` are called directly.
  */
 export function simulatedSystem(definition: SystemDefinition, module: SystemModule | null): SystemDefinition {
   const simulated = (node: string | null): NonNullable<SystemDefinition['simulate']> => {
@@ -44,7 +44,9 @@ export function simulatedSystem(definition: SystemDefinition, module: SystemModu
   };
 }
 
-/** Starts the program of a system on a simulated machine. Resolves once it listens on the system's port, and rejects if that takes too long. */
+/**
+ * Starts a system's program on a simulated machine. Resolves once the program is listening on the system's port, and rejects if that takes too long.
+ */
 async function startProgram(system: SystemDefinition, file: string, machine: SimulatedMachine): Promise<void> {
   const { node: name, cluster, start } = machine;
   const node = { name, host: name };
@@ -53,7 +55,7 @@ async function startProgram(system: SystemDefinition, file: string, machine: Sim
     environment: programEnvironment(system, node, cluster),
     endsWhenIdle: true,
   });
-  // A program with a listener for `SIGTERM` has to end itself. Any other program is ended at once.
+  // A program that handles `SIGTERM` is responsible for exiting. Any other program is terminated immediately.
   const terminated = (end: () => void): void => {
     if (!program.process.emit('SIGTERM', 'SIGTERM', constants.signals.SIGTERM)) end();
   };
@@ -63,21 +65,21 @@ async function startProgram(system: SystemDefinition, file: string, machine: Sim
   await serves;
 }
 
-/** Calls the function `simulate` of a system or a dependency. Each node has its own copy of the module, as if it were a program. */
+/** Calls a system's or dependency's `simulate` function. Each node gets its own copy of the module, as if it were a separate program. */
 async function startFunction(
   definition: SystemDefinition,
   module: SystemModule | null,
   machine: SimulatedMachine,
 ): Promise<void> {
-  // The network messages of a system are not traced if its definition has an observer for traces. Such an observer can only read what the
-  // function `simulate` writes into the trace.
+  // Do not trace network messages if the system defines a trace observer. Such an observer understands only what `simulate` itself writes to the
+  // trace.
   const ofProgram =
     definition.observer?.traces === undefined ? machine : Object.create(machine, { trace: { value: null } });
   const { program, own } = await loadedOn(ofProgram, definition, module);
   await enterer(program.process, machine.clock)(() => programOf(own, machine.node).simulate?.(machine));
 }
 
-/** Loads the module of a system as code of a simulated machine. */
+/** Loads a system's module inside a simulated machine. */
 async function loadedOn(machine: SimulatedMachine, definition: SystemDefinition, module: SystemModule | null) {
   const file = module?.file ?? process.argv[1] ?? process.cwd();
   const given = module?.ownModules;
@@ -101,8 +103,8 @@ async function startClients(
 }
 
 /**
- * Calls a function as code of a simulated process, and resolves to its result. The harness continues in a separate
- * event, because it may use real time and real timers.
+ * Calls a function inside a simulated process and resolves to its result. The harness resumes in a separate event, because it may use real time and
+ * real timers.
  */
 type Enter = <Value>(call: () => Value | Promise<Value>) => Promise<Value>;
 
@@ -110,7 +112,7 @@ function enterer(process: HostedProcess, clock: Clock): Enter {
   return <Value>(call: () => Value | Promise<Value>) =>
     clock.promise<Value>((resolve, reject) => {
       process.later(0, () => {
-        // The async function turns an error that `call` throws at once into a rejection.
+        // The async wrapper turns a synchronous throw from `call` into a rejection.
         void (async () => call())().then(
           (value) => clock.soon(() => resolve(value)),
           (error: unknown) => clock.soon(() => reject(error)),
@@ -119,7 +121,7 @@ function enterer(process: HostedProcess, clock: Clock): Enter {
     });
 }
 
-/** Wraps the asynchronous functions of a definition, so that each is called through `enter`, as code of a simulated process. */
+/** Wraps a definition's asynchronous functions with `enter`, so that they run inside a simulated process. */
 function functionsOf(system: SystemDefinition, enter: Enter): Partial<SystemDefinition> {
   const { ready, administration, status, version, clients } = system;
   const dependencies = [...dependenciesOf(system)].map(
@@ -140,7 +142,7 @@ function functionsOf(system: SystemDefinition, enter: Enter): Partial<SystemDefi
   };
 }
 
-/** Wraps an object, so that its methods are called through `enter`, as code of a simulated process. */
+/** Wraps an object's methods with `enter`, so that they run inside a simulated process. */
 function enteredMethods<Methods extends object>(methods: Methods, enter: Enter): Methods {
   return new Proxy(methods, {
     get: (target, name) => {
@@ -151,7 +153,7 @@ function enteredMethods<Methods extends object>(methods: Methods, enter: Enter):
   });
 }
 
-/** Sends requests by HTTP from a simulated process. */
+/** Sends HTTP requests from a simulated process. */
 function httpClient(program: Program, clock: Clock): RequestClient {
   const client = httpRequestClient(clock, program.builtin('http') as object);
   return {

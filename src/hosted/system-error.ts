@@ -3,14 +3,14 @@ import { getSystemErrorMap } from 'node:util';
 const numbers = new Map([...getSystemErrorMap()].map(([number, [name]]) => [name, number]));
 const explanations = new Map(getSystemErrorMap().values());
 
-/** The details of a system call, which Node puts into its errors. */
+/** The system call details that Node includes in its errors. */
 export interface CallDetails {
   readonly address?: string;
   readonly port?: number;
   readonly hostname?: string;
 }
 
-/** An error of the operating system as Node reports it, such as `connect ECONNREFUSED 10.0.0.2:6379`. */
+/** Creates an OS error in Node's format, such as `connect ECONNREFUSED 10.0.0.2:6379`. */
 export function systemError(code: string, call: string, details: CallDetails = {}): NodeJS.ErrnoException {
   const { port = 0, ...others } = details;
   const { address, hostname } = others;
@@ -18,7 +18,7 @@ export function systemError(code: string, call: string, details: CallDetails = {
   const place = hostname ?? (port === 0 ? address : `${address}:${port}`);
   const suffix = place === undefined ? '' : ` ${place}`;
   const errno = numbers.get(code) ?? -3008;
-  // The error of `listen` has an additional explanation and another order of fields, as in Node.
+  // As in Node, `listen` errors include a description and list their fields in a different order.
   if (call === 'listen') {
     const error = new Error(`${call} ${code}: ${explanations.get(code)}${suffix}`);
     return Object.assign(error, { code, errno, syscall: call, ...shown });
@@ -26,7 +26,7 @@ export function systemError(code: string, call: string, details: CallDetails = {
   return Object.assign(new Error(`${call} ${code}${suffix}`), { errno, code, syscall: call, ...shown });
 }
 
-/** An error of a call on files, such as `ENOENT: no such file or directory, open '/data/orders.json'`. */
+/** Creates a file system error, such as `ENOENT: no such file or directory, open '/data/orders.json'`. */
 export function fileError(code: string, call: string, path?: string, dest?: string): NodeJS.ErrnoException {
   const places = [path, dest].filter((place) => place !== undefined).map((place) => `'${place}'`);
   const error = new Error(

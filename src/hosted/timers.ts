@@ -11,7 +11,7 @@ export type HostedTimeout = Timeout;
 
 type Action = (...values: unknown[]) => void;
 
-/** `node:timers` and `node:timers/promises` on virtual time. */
+/** Implementations of `node:timers` and `node:timers/promises` that run on virtual time. */
 export interface HostedTimers {
   setTimeout(action: Action, delayMs?: number, ...values: unknown[]): Timeout;
   setInterval(action: Action, delayMs?: number, ...values: unknown[]): Timeout;
@@ -22,7 +22,7 @@ export interface HostedTimers {
   readonly promises: object;
 }
 
-/** The object that `setTimeout` returns. The fields with an underscore also exist in Node's object, and other code reads them. */
+/** The object returned by `setTimeout`. The underscore-prefixed fields mirror those of Node's `Timeout`, because other code reads them. */
 class Timeout {
   readonly _idleTimeout: number;
   // This field must not be named `_onTimeout`, because Node's own `clearTimeout` would then treat the object as a real timer.
@@ -96,7 +96,7 @@ class Timeout {
     this.close();
   }
 
-  /** Returns the number of the timer. Programs may keep it instead of the object, to clear the timer later. */
+  /** Returns the timer's numeric ID. Programs may store the ID instead of the object and use it to clear the timer later. */
   [Symbol.toPrimitive](): number {
     this.#known.set(this.#id, this);
     return this.#id;
@@ -116,13 +116,13 @@ class Timeout {
     try {
       this.#scope.runInAsyncScope(this.#action, this, ...this.#values);
     } finally {
-      // The next call of an interval is scheduled after its callback has run, so timers that the callback sets come first.
+      // Reschedule an interval only after its callback has run, so that timers set by the callback fire first.
       if (this.#repeats && !this._destroyed && this.#timer === null) this.#start();
     }
   }
 }
 
-/** An object with a time-out like that of a socket. */
+/** An object with a socket-style idle timeout. */
 export interface Idler {
   timeout?: number | undefined;
   emit(name: 'timeout'): boolean;
@@ -131,7 +131,7 @@ export interface Idler {
   off(name: string, listener: () => void): unknown;
 }
 
-/** The time-out of a socket: the event `timeout` after a time without activity. */
+/** A socket's idle timer. Emits `timeout` on the socket after a period of inactivity. */
 export class IdleTimer {
   readonly #owner: Idler;
   readonly #timers: HostedTimers;
@@ -143,7 +143,7 @@ export class IdleTimer {
     owner.on('close', () => this.stop());
   }
 
-  /** Sets the time-out, like `setTimeout` of a socket. */
+  /** Sets the idle timeout, like `socket.setTimeout`. */
   set(delayMs: number, done?: () => void): void {
     this.stop();
     this.#owner.timeout = delayMs;
@@ -217,8 +217,8 @@ export function hostedTimers(process: HostedProcess): HostedTimers {
   };
 
   /**
-   * The callbacks of `setImmediate` that still have to run in this turn of the event loop. Each runs in a separate event, so that ticks and
-   * promise continuations run before the next one.
+   * The `setImmediate` callbacks still pending in this turn of the event loop. Each runs as a separate event, so that `process.nextTick` callbacks
+   * and promise continuations run between them.
    */
   let present: Immediate[] = [];
   let next: Immediate[] = [];
@@ -259,7 +259,7 @@ interface TimerOptions {
   readonly signal?: AbortSignal;
 }
 
-/** Makes `node:timers/promises` from the functions with callbacks. */
+/** Builds `node:timers/promises` on top of the callback-based timer functions. */
 function promisedTimers(timers: Pick<HostedTimers, 'setTimeout' | 'clearTimeout' | 'setImmediate' | 'clearImmediate'>) {
   const wait = <Value, Handle>(
     start: (fire: () => void) => Handle,

@@ -13,7 +13,7 @@ import { type ModuleExports, replacedModule } from './replaced-module.ts';
 import { listenerIn, optionsIn, type ServerClass, simulatedServer } from './simulated-server.ts';
 import { type HostedTimers, longestDelayMs } from './timers.ts';
 
-/** The time that a TLS handshake may take, in milliseconds. It is Node's default for `handshakeTimeout`. */
+/** The TLS handshake timeout, in milliseconds. Matches Node's default for `handshakeTimeout`. */
 const handshakeMs = 120_000;
 
 type Connect = (options: ConnectionOptions) => TLSSocket;
@@ -21,26 +21,28 @@ type Connect = (options: ConnectionOptions) => TLSSocket;
 export interface HostedTls {
   readonly module: ModuleExports;
   connect(...given: readonly unknown[]): TLSSocket;
-  /** Makes a TLS socket over a simulated socket. `connect` must call Node's own function for TLS connections with the options that it gets. */
+  /**
+   * Creates a TLS socket on top of a simulated socket. The `connect` callback must pass the options it receives to Node's real TLS connect function.
+   */
   connectBy(options: ConnectionOptions, connect: Connect): TLSSocket;
-  /** Makes a variant of one of Node's classes of TLS servers that listens on the simulated network. */
+  /** Creates a subclass of one of Node's TLS server classes. The subclass listens on the simulated network. */
   serverClass<Made extends tls.Server>(Real: ServerClass<Made>): ServerClass<Made>;
 }
 
-/** The module `node:tls` for simulated programs. It is Node's own implementation on top of simulated sockets, which the option `socket` allows. */
+/** The `node:tls` module for simulated programs. It runs Node's real implementation on top of simulated sockets, using the `socket` option. */
 export function hostedTls(
   hosted: HostedProcess,
   { net, timers, environment }: { net: HostedNet; timers: HostedTimers; environment: NodeJS.ProcessEnv },
 ): HostedTls {
   /**
-   * All TLS sessions. They are kept here because programs may hold them only by weak references, as `fetch` does. Garbage collection would then
-   * decide which sessions can be resumed, and runs with the same seed would differ.
+   * Strong references to all TLS sessions. Programs may hold sessions only weakly, as `fetch` does. Without this list, garbage collection would
+   * determine which sessions can be resumed, and runs with the same seed would diverge.
    */
   const sessions: Buffer[] = [];
 
   const connectBy = (given: ConnectionOptions, connect: Connect): TLSSocket => {
     hosted.expectLateWork();
-    // `NODE_TLS_REJECT_UNAUTHORIZED` is read from the environment of the simulated program. Node itself would read it from that of the real process.
+    // Read `NODE_TLS_REJECT_UNAUTHORIZED` from the simulated program's environment. Node itself would read the real process's environment.
     const rejectUnauthorized = environment['NODE_TLS_REJECT_UNAUTHORIZED'] !== '0';
     const options = { rejectUnauthorized, ...given };
     if (options.socket !== undefined) {
@@ -53,7 +55,7 @@ export function hostedTls(
     const socket = connect({ ...options, socket: carrier });
     adopt(socket, carrier);
     if (typeof timeout === 'number') socket.setTimeout(timeout);
-    // As in Node, the field `connecting` of a TLS socket is true until its connection is open.
+    // As in Node, a TLS socket's `connecting` field is true until the connection is established.
     Object.assign(socket, { connecting: true });
     carrier.on('lookup', (...found) => socket.emit('lookup', ...found));
     carrier.once('connect', () => {
@@ -68,7 +70,7 @@ export function hostedTls(
     carry(socket, carrier, timers);
     hosted.streams.add(socket);
     socket.on('close', () => hosted.streams.delete(socket));
-    // The method `connect` of a TLS socket is refused, because it would reach the real network.
+    // Disallow the TLS socket's `connect` method, because it would reach the real network.
     Object.assign(socket, { connect: refusedFunction('tls.TLSSocket.connect') });
     socket.on('session', (session) => sessions.push(session));
   };
@@ -80,7 +82,7 @@ export function hostedTls(
 
       constructor(...given: readonly unknown[]) {
         const options = optionsIn<{ readonly handshakeTimeout: number }>(given);
-        // The long `handshakeTimeout` switches off Node's own time-out, which uses real time.
+        // A very long `handshakeTimeout` effectively disables Node's built-in timeout, which runs on real time.
         super({ ...options, handshakeTimeout: longestDelayMs }, listenerIn(given));
         this.#handshakeMs = options.handshakeTimeout ?? handshakeMs;
       }
@@ -100,8 +102,8 @@ export function hostedTls(
       }
 
       /**
-       * Ends the time-out of a handshake. `net.active()` is the simulated socket that carries the connection, because the last message of a handshake
-       * comes from the client and its arrival is the current event.
+       * Cancels the handshake timeout. The client sends the final handshake message, and the current event is that message's arrival, so
+       * `net.active()` is the connection's underlying simulated socket.
        */
       #finishHandshake(socket: TLSSocket): void {
         const carrier = net.active();
@@ -135,7 +137,7 @@ export function hostedTls(
   return { module, connect, connectBy, serverClass };
 }
 
-/** The arguments of `tls.connect`: options, or a port or path, a host and options, in this order. */
+/** Normalizes the arguments of `tls.connect`, which accepts either `(options)` or `(port or path, host, options)`. */
 function connectionOptions(given: readonly unknown[]): ConnectionOptions {
   const [first, second] = given;
   const isPath = typeof first === 'string' && !/^\d+$/.test(first);
@@ -146,7 +148,7 @@ function connectionOptions(given: readonly unknown[]): ConnectionOptions {
   };
 }
 
-/** The module `node:https` for simulated programs. `ServerResponse` is the class that their `node:http` uses. */
+/** The `node:https` module for simulated programs. `ServerResponse` is the response class from the simulated `node:http`. */
 export function hostedHttps(
   hosted: HostedProcess,
   { connectBy, serverClass }: HostedTls,
@@ -156,7 +158,7 @@ export function hostedHttps(
   const Server = requestServer(Simulated, 'secureConnection', { hosted, ...parts });
 
   class Agent extends adoptingClass(https.Agent) {
-    /** Makes the socket of a request. Node's own method is called as well, because it remembers TLS sessions. */
+    /** Creates the socket for a request. Also calls Node's implementation, which caches TLS sessions. */
     override createConnection(options: ConnectionOptions): Socket {
       return connectBy(options, (complete) => super.createConnection(complete as never) as TLSSocket);
     }

@@ -3,7 +3,7 @@ import type { TracedEvent, TraceObserver, TraceStory } from '../system/observer.
 import type { Focus, StoryStep } from '../system/story.ts';
 import type { TracedMessage } from './traffic.ts';
 
-/** Shows the messages between simulated programs that came before an anomaly. */
+/** Shows the messages that simulated programs exchanged before an anomaly. */
 export const trafficObserver: TraceObserver = {
   parse: (line) => {
     try {
@@ -26,9 +26,9 @@ class TrafficStory implements TraceStory {
   readonly #keys: readonly string[];
   readonly #nodes: readonly string[];
   readonly #tell: (step: StoryStep) => void;
-  /** The messages that have not arrived yet, by the two ends of their connection. */
+  /** In-flight messages, keyed by the connection's two endpoints. */
   readonly #sent = new Map<string, Sent[]>();
-  /** The connections whose last request has one of the keys, by its two ends. */
+  /** The connections whose latest request mentions one of `#keys`. Each is identified by its two endpoints. */
   readonly #cited = new Set<string>();
 
   constructor({ anomaly, operations }: Focus, nodes: readonly string[], tell: (step: StoryStep) => void) {
@@ -36,7 +36,7 @@ class TrafficStory implements TraceStory {
     const keys = operations.flatMap(({ invocation: { key } }) =>
       key === undefined || key === null ? [] : [String(key)],
     );
-    // The element itself says more than the group that it belongs to.
+    // Prefer the element, which is more specific than the group it belongs to.
     this.#keys = typeof element === 'string' ? [element] : keys;
     this.#nodes = nodes;
     this.#tell = tell;
@@ -60,10 +60,10 @@ class TrafficStory implements TraceStory {
     for (const { timeNs, message } of [...this.#sent.values()].flat()) this.#told(message, null, timeNs);
   }
 
-  /** Adds a message to the story of an anomaly, which the report shows. `timeNs` is null if the message did not arrive before the anomaly. */
+  /** Adds a message to the anomaly's story in the report. `timeNs` is null if the message did not arrive before the anomaly. */
   #told({ from, to, text }: TracedMessage, timeNs: number | null, sentNs: number): void {
     const [sender = '', receiver = ''] = [from, to].map((place) => place.replace(/:\d+$/, ''));
-    // Messages of clients are left out, because the story shows their operations anyway.
+    // Omit client messages, because the story already shows the clients' operations.
     if (!this.#nodes.includes(sender) || !this.#nodes.includes(receiver)) return;
     const isAnswer = /^(?:\d|OK|ERROR)\b/.test(text);
     const hasKey = this.#keys.some((key) => names(text, key));
@@ -77,7 +77,7 @@ class TrafficStory implements TraceStory {
   }
 }
 
-/** Whether a text has a key as a whole, and not as a part of a longer one. */
+/** Whether `text` contains `key` as a whole word, rather than as part of a longer key. */
 function names(text: string, key: string): boolean {
   const isWithin = (place: number): boolean =>
     /\w/.test(text.charAt(place - 1)) || /\w/.test(text.charAt(place + key.length));

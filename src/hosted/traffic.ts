@@ -2,35 +2,39 @@ import type { Address } from '../base/network.ts';
 import { PostgresTraffic } from './postgres-traffic.ts';
 import { RedisTraffic } from './redis-traffic.ts';
 
-/** The greatest number of characters of a message that a trace shows. */
+/** The maximum length of a message's text in a trace, in characters. */
 const longestText = 120;
 
-/** The number of bytes at the beginning of an HTTP message that are searched for the end of its headers. */
+/** The maximum number of bytes to scan for the end of an HTTP message's headers. */
 const longestHead = 16_384;
 
-/** A message that a node sent or received, in its trace. Times are in nanoseconds. */
+/** A trace entry for a message that a node sent or received. Times are in nanoseconds. */
 export interface TracedMessage {
   readonly time: number;
   readonly what: 'sent' | 'received';
-  /** The names of the hosts with their ports, such as `n1:32768`. */
+  /** The endpoints in `host:port` form, such as `n1:32768`. */
   readonly from: string;
   readonly to: string;
   /**
-   * A short description: `POST /orders {"item":3}` or `201 {"id":7}` for HTTP, a statement such as `SELECT 1` or an answer such as `OK SELECT 1: 1` for
-   * PostgreSQL, a command such as `GET key` or an answer such as `OK value` for Redis, and otherwise the number of bytes.
+   * A short description of the message, depending on the protocol:
+   *
+   * - HTTP: a request such as `POST /orders {"item":3}` or a response such as `201 {"id":7}`.
+   * - PostgreSQL: a statement such as `SELECT 1` or a response such as `OK SELECT 1: 1`.
+   * - Redis: a command such as `GET key` or a reply such as `OK value`.
+   * - Anything else: the number of bytes.
    */
   readonly text: string;
 }
 
-/** Recognizes the messages of HTTP, PostgreSQL and Redis in one direction of a connection, and describes each in a few words. */
+/** Recognizes HTTP, PostgreSQL and Redis messages in one direction of a connection, and summarizes each one. */
 export class TrafficReader {
   readonly #tell: (text: string) => void;
-  /** The beginning of a message whose headers are not complete. */
+  /** The buffered start of a message whose headers are still incomplete. */
   #head = '';
-  /** The description of the present message, and the number of bytes of its body that have not arrived. */
+  /** The current message's description, and the number of body bytes still expected. */
   #text = '';
   #missingBytes = 0;
-  /** The reader of a protocol other than HTTP. Undefined until the first bytes arrive, and null for HTTP and unknown protocols. */
+  /** The reader for a non-HTTP protocol. Undefined until the first bytes arrive; null for HTTP and unknown protocols. */
   #other: { take(bytes: Uint8Array): void } | null | undefined;
 
   constructor(tell: (text: string) => void) {
@@ -48,7 +52,7 @@ export class TrafficReader {
     while (rest.length > 0) rest = this.#missingBytes > 0 ? this.#takeBody(rest) : this.#takeHead(rest);
   }
 
-  /** Takes the headers of the next message, and returns the bytes after them. */
+  /** Consumes the next message's headers and returns the remaining bytes. */
   #takeHead(bytes: Buffer): Buffer {
     const before = this.#head.length;
     const text = this.#head + bytes.toString('latin1', 0, longestHead);
@@ -68,8 +72,8 @@ export class TrafficReader {
     const head = text.slice(0, headBytes);
     const rest = bytes.subarray(headBytes - before);
     const length = /\r\ncontent-length: *(\d+)/i.exec(head)?.[1];
-    // A response without `Content-Length`, or any message with `Transfer-Encoding`, has a body of unknown length. The trace assumes that the body
-    // ends with the data that has already arrived.
+    // The body length is unknown for a response without `Content-Length` and for any message with `Transfer-Encoding`. The trace treats the data
+    // received so far as the whole body.
     const isOpen = length === undefined && (status !== undefined || /\r\ntransfer-encoding: */i.test(head));
     this.#text = method === undefined ? `${status} ` : `${method} ${path} `;
     this.#missingBytes = isOpen ? rest.length : Number(length ?? 0);
@@ -77,7 +81,7 @@ export class TrafficReader {
     return rest;
   }
 
-  /** Takes the bytes of the present message, and returns those after it. */
+  /** Consumes the current message's body and returns the remaining bytes. */
   #takeBody(bytes: Buffer): Buffer {
     const body = bytes.subarray(0, this.#missingBytes);
     this.#missingBytes -= body.length;

@@ -14,13 +14,15 @@ interface Untranslated {
   readonly filename: string;
   /** Whether the source is TypeScript. */
   readonly ts: boolean;
-  /** Whether the code may use `await` outside functions. */
+  /** Whether the code may use top-level `await`. */
   readonly async: boolean;
 }
 
 /**
- * Translates a file to CommonJS. With `isWatched`, the code reports the line of each block that is executed. Each thread of each search needs the
- * same translations, which can take seconds. So they are kept in a folder for all processes of this user.
+ * Translates a file to CommonJS. If `isWatched` is set, the code is instrumented to report the line number of each block it executes.
+ *
+ * Translation can take seconds, and every thread of every search needs the same output, so results are cached in a directory shared by all of the
+ * user's processes.
  */
 export function translatedCode(file: Untranslated, isWatched: boolean): string {
   const translate = (): string =>
@@ -36,7 +38,7 @@ export function translatedCode(file: Untranslated, isWatched: boolean): string {
     try {
       replaceFile(path, [code]);
     } catch {
-      // The disk may be full. The next thread then translates the file again.
+      // The disk may be full. In that case, the next thread translates the file again.
     }
     return code;
   }
@@ -44,7 +46,7 @@ export function translatedCode(file: Untranslated, isWatched: boolean): string {
 
 let version: string | null = null;
 
-/** Identifies everything besides the file that a translation depends on: Node, the package that translates, and this module. */
+/** Identifies everything a translation depends on apart from the source file: the Node version, the jiti version, and this module's source. */
 function translatorVersion(): string {
   const { version: ofJiti } = createRequire(import.meta.url)('jiti/package.json') as { readonly version: string };
   version ??= `${process.version} ${ofJiti} ${readFileSync(import.meta.filename, 'utf8')}`;
@@ -52,7 +54,8 @@ function translatorVersion(): string {
 }
 
 /**
- * The folder of the translations. Null if the folder cannot be used. Others must not be able to write there, because its files are executed.
+ * Returns the translation cache directory, or null if it is unusable. The cached files are executed, so the directory must not be writable by other
+ * users.
  */
 function translationFolder(): string | null {
   const user = process.getuid?.();
@@ -76,7 +79,7 @@ interface BlockPath {
   readonly node: { readonly loc?: { readonly start: { readonly line: number } }; readonly body: object[] };
 }
 
-/** A plugin for Babel that makes each block of code report its line first. */
+/** A Babel plugin that instruments each block to report its line number on entry. */
 function watchBlocks({ types }: Babel): object {
   const { expressionStatement, callExpression, identifier, numericLiteral } = types;
   const report = (line: number) =>

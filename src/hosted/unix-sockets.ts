@@ -3,13 +3,13 @@ import type { HostedProcess } from './hosted-process.ts';
 import { NotSimulated } from './not-simulated.ts';
 
 /**
- * The Unix sockets on which a process listens. Each has a file, which remains when the process is killed. There are no Unix sockets of other
- * processes, because a simulated machine has only one process.
+ * The Unix sockets that a process listens on. Each has a socket file, which is left behind if the process is killed. A simulated machine runs only
+ * one process, so these are the machine's only Unix sockets.
  */
 export class UnixSockets {
   readonly #hosted: HostedProcess;
   readonly #files: () => typeof fs;
-  /** The port on which the server of each Unix socket really listens, by the inode of the socket's file. */
+  /** Maps a socket file's inode to the port that its server actually listens on. */
   readonly #ports = new Map<number, number>();
 
   constructor(hosted: HostedProcess, files: () => typeof fs) {
@@ -17,7 +17,7 @@ export class UnixSockets {
     this.#files = files;
   }
 
-  /** Makes the file of a socket. Returns the code of the error, or null. */
+  /** Creates the socket file. Returns an error code, or null on success. */
   add(path: string, port: number): string | null {
     if (path.startsWith('\0')) throw new NotSimulated('a Unix socket without a file');
     const files = this.#files();
@@ -32,7 +32,7 @@ export class UnixSockets {
     return null;
   }
 
-  /** Returns the port of a socket, or the code of the error. */
+  /** Returns the socket's port, or an error code. */
   find(path: string): number | string {
     try {
       return this.#ports.get(this.#files().statSync(path).ino) ?? 'ECONNREFUSED';
@@ -41,7 +41,7 @@ export class UnixSockets {
     }
   }
 
-  /** Removes the file of a socket, as Node does when its server is closed. */
+  /** Removes the socket file, as Node does when a server closes. */
   remove(path: string): void {
     this.#files().rmSync(path, { force: true });
   }

@@ -7,7 +7,7 @@ type Transform = (chunk: unknown, encoding: string, done: NodeCallback) => void;
 
 type ZlibStream = EventEmitter & { _transform: Transform };
 
-/** The module `node:zlib` for simulated programs. Its streams compress in real threads, and virtual time stands still meanwhile. */
+/** The `node:zlib` module for simulated programs. Its streams compress on real threads while virtual time is paused. */
 export function hostedZlib(hosted: HostedProcess): ModuleExports {
   const real = zlib as unknown as Readonly<Record<string, (...given: readonly unknown[]) => unknown>>;
   const own: ModuleExports = {};
@@ -26,8 +26,8 @@ export function hostedZlib(hosted: HostedProcess): ModuleExports {
 }
 
 /**
- * Makes virtual time stand still while a compression stream works in its method `_transform`. So each call of the method is one event of the
- * simulation. If the data is broken, the method does not call back, but the stream closes.
+ * Pauses virtual time while a compression stream's `_transform` method runs, so each call is a single simulation event. On corrupt data, the stream
+ * closes and `_transform` never invokes its callback.
  */
 function inOneTurn(hosted: HostedProcess, stream: ZlibStream): ZlibStream {
   const transform = stream._transform;

@@ -4,14 +4,14 @@ import type { Model } from './model.ts';
 import { type Cut, findingsFrom, isDecided, type Limits, type SearchProgress, type SearchResult } from './search.ts';
 import { VisitedSet } from './visited-set.ts';
 
-/** Expands the states of a model level by level: all states at one depth come before the next depth. */
+/** Expands a model's states level by level, finishing each depth before starting the next. */
 export class LevelSearch<State, Action> {
   readonly expander: Expander<State, Action>;
-  /** The blocks of states at the current depth that the search has not read yet. */
+  /** The unread blocks of states at the current depth. */
   current: SharedArrayBuffer[] = [];
   /** The blocks of states at the next depth. */
   next: SharedArrayBuffer[] = [];
-  /** The path length, in states, up to which the search has visited every reachable state. */
+  /** The depth up to which the search has visited every reachable state, measured as a path length in states. */
   completeDepth = 0;
   readonly #visited: VisitedSet;
   readonly #writer = new FrontierWriter((block) => this.next.push(block));
@@ -27,7 +27,7 @@ export class LevelSearch<State, Action> {
     return { ...this.expander.counts, bytes: this.#visited.bytes + frontier };
   }
 
-  /** Goes on to the next level. Returns false if there is none. `depth` is the greatest depth of all states found so far. */
+  /** Advances to the next level. Returns false if there is none. `depth` is the maximum depth of any state found so far. */
   advance(depth = this.expander.counts.depth): boolean {
     this.#writer.flush();
     this.#reader = null;
@@ -38,7 +38,7 @@ export class LevelSearch<State, Action> {
     return true;
   }
 
-  /** Expands the next state of this level. Returns false if none is left. No other thread may use the visited set. */
+  /** Expands the next state in this level. Returns false if the level is exhausted. Requires exclusive access to the visited set. */
   expandOne(): boolean {
     while (this.#reader === null || this.#reader.done) {
       const block = this.current.shift();
@@ -50,12 +50,12 @@ export class LevelSearch<State, Action> {
   }
 }
 
-/** The number of expanded states between two checks of the limits. */
+/** The number of states to expand between limit checks. */
 const statesPerCheck = 512;
 
 /**
- * Breadth-first search on this thread. It finds shortest paths. `searchInParallel` uses all cores and has the same
- * results, except that it may choose another path of the same length.
+ * Runs a breadth-first search on the current thread and finds shortest paths. `searchInParallel` uses all cores and returns the same results, except
+ * that it may choose a different path of the same length.
  */
 export function searchBreadthFirst<State, Action>(
   model: Model<State, Action>,

@@ -7,9 +7,9 @@ import { VisitedSet } from './visited-set.ts';
 const statesPerCheck = 512;
 
 /**
- * Depth-first search on this thread. It needs little memory and reaches long paths early, but the paths that it finds need not be the shortest. If
- * the depth is limited, it may miss states that a shorter path would reach. So a search that was cut cannot say up to which depth it has visited all
- * states.
+ * Runs a depth-first search on the current thread. It uses little memory and reaches long paths early, but the paths it finds are not necessarily the
+ * shortest. With a depth limit, it may miss states that are reachable by a shorter path. A search that stops early therefore cannot guarantee
+ * completeness up to any depth.
  */
 export function searchDepthFirst<State, Action>(
   model: Model<State, Action>,
@@ -34,7 +34,7 @@ export function searchDepthFirst<State, Action>(
   return { ...expander.counts, strategy: 'dfs', cut, completeDepth, findings };
 }
 
-/** Expands up to `count` states from the top of the search's stack. Stops early if the visited set is full. */
+/** Expands up to `count` states from the top of the stack. Stops early if the visited set is full. */
 export function dive<State, Action>(expander: Expander<State, Action>, stack: FrontierEntry[], count: number): void {
   for (let left = count; left > 0; left--) {
     const entry = stack.pop();

@@ -1,20 +1,20 @@
 import type { DiagramStep } from './model.ts';
 
-/** The places of everything in a sequence diagram, in pixels. */
+/** The positions of all elements in a sequence diagram, in pixels. */
 export interface DiagramLayout {
   readonly width: number;
   readonly height: number;
   readonly lifelines: readonly { readonly name: string; readonly x: number }[];
   /** The rows of the diagram, one for each step. */
   readonly rows: readonly { readonly y: number; readonly label: string }[];
-  /** The times during which a node was down. */
+  /** The intervals during which a node was down. */
   readonly gaps: readonly { readonly x: number; readonly from: number; readonly to: number }[];
   readonly arrows: readonly Arrow[];
   readonly marks: readonly DiagramMark[];
   readonly labels: readonly Label[];
 }
 
-/** The arrow of a message. If the message is `flying`, the arrow ends before the other lifeline, because the message was not delivered yet. */
+/** A message arrow. A `flying` message has not been delivered yet, so its arrow stops short of the receiver's lifeline. */
 export interface Arrow {
   readonly kind: 'delivered' | 'lost' | 'flying';
   readonly fromX: number;
@@ -47,10 +47,10 @@ const lifelineGap = 130;
 const lastMargin = 56;
 const rowHeight = 32;
 const noteHeight = 22;
-/** The width of the column of step numbers, in pixels. */
+/** The width of the step-number column, in pixels. */
 const numbersWidth = 26;
 
-/** The measures of a diagram, in pixels, if the page writes the text of the steps in a column of its own next to the diagram. */
+/** A diagram's dimensions, in pixels, for pages that show the step labels in a separate column beside the diagram. */
 export interface WordsBeside {
   readonly firstX: number;
   readonly lifelineGap: number;
@@ -58,8 +58,8 @@ export interface WordsBeside {
 }
 
 /**
- * Computes the places of everything in a sequence diagram. The text of a step stands next to its event. If `beside` is given, the diagram has no such
- * texts, because the page writes them next to the diagram.
+ * Lays out a sequence diagram. Each step's label is placed next to its event. If `beside` is provided, the labels are omitted because the page
+ * renders them beside the diagram.
  */
 export function layOut(
   lifelines: readonly string[],
@@ -71,7 +71,7 @@ export function layOut(
   return layout.finish();
 }
 
-/** An upper estimate of a text's width in pixels. */
+/** Returns a conservative (high) estimate of the width of `text`, in pixels. */
 export function widthOf(text: string, size = 12): number {
   return Math.ceil(text.length * size * 0.525);
 }
@@ -82,7 +82,7 @@ interface Sent {
   readonly to: number;
   readonly label: string;
   readonly y: number;
-  /** The number of messages that the sender sent before this one in the same step. */
+  /** The zero-based position of this message among those sent in the same step. */
   readonly place: number;
   arrived: boolean;
 }
@@ -115,7 +115,7 @@ class Layout {
       for (const at of [lifeline, ...others]) {
         this.#marks.push({ kind: kind === 'crash' ? 'cross' : 'dot', x: this.#x(at), y });
       }
-      // The label of the step stands on the side of the lifeline where fewer arrows start.
+      // Place the step's label on the side of the lifeline with fewer outgoing arrows.
       const toRight = sent.filter(({ to }) => to > lifeline).length;
       this.#label(lifeline, 2 * toRight > sent.length ? 'left' : 'right', label, -9);
     }
@@ -151,8 +151,8 @@ class Layout {
   }
 
   /**
-   * Draws the arrow of a message that was delivered or lost. Of several equal messages, the one that was sent first arrives first. If a message is
-   * delivered twice, both arrows start at the same place.
+   * Draws the arrow for a delivered or lost message. Identical messages arrive in the order they were sent. If a message is delivered twice, both
+   * arrows start at the same point.
    */
   #arrive(message: NonNullable<DiagramStep['message']>, at: number, kind: 'delivered' | 'lost', label: string): void {
     const alike = this.#sent.filter(({ id, to }) => id === message.id && to === at);
@@ -161,7 +161,7 @@ class Layout {
     const fromX = this.#x(message.from);
     const lifelineX = this.#x(at);
     const toX = kind === 'lost' ? fromX + 0.7 * (lifelineX - fromX) : lifelineX;
-    // If no step has sent the message, it was on the network from the beginning, and its arrow starts at the top of the diagram.
+    // A message that no step sent was in flight from the start, so its arrow begins at the top of the diagram.
     const fromY = sent?.y ?? this.#heightOf(message.sentIn ?? -1);
     this.#arrows.push({ kind, fromX, fromY, toX, toY: this.#y, label });
     const words = kind === 'lost' ? `lost: ${label}` : label;
@@ -170,13 +170,13 @@ class Layout {
     if (isShifted) this.#y += below;
   }
 
-  /** The vertical position, in pixels, of a row of the diagram. Row -1 is the top, and row 1.5 is half-way between rows 1 and 2. */
+  /** Returns a row's vertical position, in pixels. Row -1 is the top of the diagram, and row 1.5 is halfway between rows 1 and 2. */
   #heightOf(row: number): number {
     const yOf = (at: number): number => this.#rows[at]?.y ?? headHeight;
     return (yOf(Math.floor(row)) + yOf(Math.ceil(row))) / 2;
   }
 
-  /** Draws the short arrow of a message that was not delivered. Arrows of messages from the same step end at different heights. */
+  /** Draws a short arrow for an undelivered message. Arrows from the same step end at different heights. */
   #fly({ from, to, y, label, place }: Sent): void {
     const fromX = this.#x(from);
     const direction = to < from ? -1 : 1;
@@ -192,8 +192,8 @@ class Layout {
   }
 
   /**
-   * Writes a label on the given side of a lifeline. If the left side has no room, the label goes to the right side, and is moved vertically by
-   * `shift` pixels to avoid the arrows there.
+   * Places a label on the given side of a lifeline. A label that does not fit on the left moves to the right and is offset vertically by `shift`
+   * pixels to clear the arrows there.
    */
   #label(lifeline: number, side: 'left' | 'right', text: string, shift: number): boolean {
     if (this.#beside !== null) return false;
@@ -209,7 +209,7 @@ class Layout {
     this.#atRight('note', lifeline, y, text);
   }
 
-  /** Writes a text to the right of a lifeline, and makes the diagram wider if the text needs it. */
+  /** Places text to the right of a lifeline, widening the diagram if necessary. */
   #atRight(kind: Label['kind'], lifeline: number, y: number, text: string): void {
     const x = this.#x(lifeline) + 14;
     const width = widthOf(text);

@@ -5,23 +5,25 @@ import type { Model, Property } from './model.ts';
 import type { VisitedSet } from './visited-set.ts';
 
 /**
- * The number of new states after which a search thread checks again whether the visited set is full. A set that counts as full still has room for
- * this many states from each of 256 threads.
+ * The number of states that a search thread inserts between checks for a full visited set. A set that reports itself full still has room for this
+ * many states from each of 256 threads.
  */
 const insertionsPerCheck = 32;
 
-/** Statistics of a search thread about the states that it has generated. */
+/** Statistics about the states that a search thread has generated. */
 export interface Counts {
-  /** All generated states, including known ones and initial ones. */
+  /** The total number of generated states, including duplicates and initial states. */
   states: number;
   unique: number;
-  /** The number of states of the longest path so far. */
+  /** The length of the longest path so far, in states. */
   depth: number;
   /** The number of generated states that are outside the model's boundary. */
   outside: number;
 }
 
-/** A state that decides a property: an example of a `sometimes` property, or the end of a counterexample to any other. */
+/**
+ * A state that decides a property: either an example of a `sometimes` property, or the last state of a counterexample to any other kind of property.
+ */
 export interface DecidingState {
   readonly property: number;
   readonly high: number;
@@ -30,16 +32,14 @@ export interface DecidingState {
 }
 
 /**
- * Generates the successors of a state, keeps the new ones, and judges them. All searches use it. The key of a state
- * also has the `eventually` properties that have not held yet on the path to it. So a path on which such a property
- * never holds is not merged with one on which it held.
+ * Generates a state's successors, keeps the new ones, and checks the properties against them. Used by all searches.
+ *
+ * A state's key includes the `eventually` properties that have not yet held on the path to that state. This keeps a path on which such a property
+ * never holds from being merged with one on which it did.
  */
 export class Expander<State, Action> {
   readonly counts: Counts = { states: 0, unique: 0, depth: 0, outside: 0 };
-  /**
-   * The state that decides each property, by index of the property. It is the one with the shortest path, and among equally short paths the one with
-   * the lowest fingerprint.
-   */
+  /** Maps a property's index to the state that decides it. The state with the shortest path wins, and ties go to the lowest fingerprint. */
   readonly sightings = new Map<number, DecidingState>();
   readonly #model: Model<State, Action>;
   readonly #visited: VisitedSet;
@@ -47,9 +47,9 @@ export class Expander<State, Action> {
   readonly #deepest: number;
   readonly #key: Fingerprint = newFingerprint();
   readonly #bits: ReadonlyMap<number, number>;
-  /** For each property, by index, the length of the shortest path that decides it. */
+  /** The length of the shortest path that decides each property, indexed by property. */
   readonly #decidedAt: number[];
-  /** The number of new states since the last check of whether the visited set is full. */
+  /** The number of states inserted since the last check for a full visited set. */
   #insertions = 0;
 
   /** `push` is called for each new state that the search should expand later. It is not called for states at the maximum depth. */
@@ -77,14 +77,14 @@ export class Expander<State, Action> {
     }
   }
 
-  /** Expands a state, and enlarges the visited set if necessary. No other thread may use the set meanwhile. */
+  /** Expands a state, growing the visited set if necessary. Requires exclusive access to the set. */
   expandAlone(entry: FrontierEntry): void {
     while (!this.expand(entry)) this.#visited.grow();
   }
 
   /**
-   * Expands a state. Returns false if the visited set gets full meanwhile. The caller must then enlarge the set and expand the state again. Nothing
-   * is counted twice.
+   * Expands a state. Returns false if the visited set fills up, in which case the caller must grow the set and expand the state again. The retry does
+   * not count anything twice.
    */
   expand(entry: FrontierEntry): boolean {
     const { states, outside } = this.counts;
@@ -106,8 +106,8 @@ export class Expander<State, Action> {
   }
 
   /**
-   * Whether the visited set is full. The check reads every segment of the set, so it is only made after every `insertionsPerCheck` new states.
-   * Otherwise the method returns false.
+   * Whether the visited set is full. The check reads every segment of the set, so it runs only once per `insertionsPerCheck` new states. Between
+   * checks, this returns false.
    */
   #seesFull(): boolean {
     if (this.#insertions < insertionsPerCheck) return false;
@@ -156,19 +156,19 @@ export class Expander<State, Action> {
 
 type Parent = Omit<FrontierEntry, 'words'>;
 
-/** Stands for the parent of an initial state, which has none. */
+/** A placeholder parent for initial states. */
 const beginning: Parent = { high: 0, low: 0, depth: 0, waiting: 0 };
 
 /**
- * Records a state that decides a property, unless a better one is known. The state with the shorter path is better, and for equally short paths the
- * one with the lower fingerprint. So the result does not depend on which thread finds a state first.
+ * Records a state that decides a property, unless a better one is already known. The shorter path wins and ties go to the lower fingerprint, so the
+ * result does not depend on which thread finds a state first.
  */
 export function noteSighting(sightings: Map<number, DecidingState>, seen: DecidingState): void {
   const known = sightings.get(seen.property);
   if (known === undefined || isBefore(seen, known)) sightings.set(seen.property, seen);
 }
 
-/** Assigns a bit to each `eventually` property, by index of the property. */
+/** Assigns a bit to each `eventually` property. The result is keyed by property index. */
 export function eventuallyBits<State>(properties: readonly Property<State>[]): Map<number, number> {
   const bits = new Map<number, number>();
   for (const [at, { expectation }] of properties.entries()) {
@@ -182,7 +182,7 @@ export function allBits(bits: ReadonlyMap<number, number>): number {
   return (1 << bits.size) - 1;
 }
 
-/** The `eventually` properties, a bit each, that have held neither in this state nor earlier on the path. */
+/** Returns a bitmask of the `eventually` properties that have not held in this state or anywhere earlier on the path. */
 export function stillWaiting<State>(
   properties: readonly Property<State>[],
   bits: ReadonlyMap<number, number>,

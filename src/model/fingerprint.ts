@@ -1,14 +1,14 @@
 import { assert } from '../base/assert.ts';
 import { mixBits } from '../base/mix-bits.ts';
 
-/** 64 bits as two 32-bit integers, the high half first. Callers reuse the arrays. */
+/** A 64-bit value stored as two 32-bit integers, high half first. Callers reuse the arrays. */
 export type Fingerprint = Int32Array;
 
 export function newFingerprint(): Fingerprint {
   return new Int32Array(2);
 }
 
-/** A fingerprint as 16 hexadecimal digits, for people and links. */
+/** Formats a fingerprint as 16 hexadecimal digits, for display and for links. */
 export function fingerprintText(high: number, low: number): string {
   return hex(high) + hex(low);
 }
@@ -18,7 +18,7 @@ export function fingerprintOfText(text: string): Fingerprint {
   return Int32Array.of(Number.parseInt(text.slice(0, 8), 16), Number.parseInt(text.slice(8), 16));
 }
 
-/** Completes a hash: mixes its bits so that each bit of the result depends on all of them. */
+/** Finalizes a hash by mixing it so that every output bit depends on every input bit. */
 export function finish(high: number, low: number, into: Fingerprint): void {
   const first = mixBits(high ^ Math.imul(low, 0x27d4eb2f));
   const second = mixBits(low + first);
@@ -26,7 +26,7 @@ export function finish(high: number, low: number, into: Fingerprint): void {
   into[1] = second;
 }
 
-/** Combines a fingerprint with a number, `salt`. A salt of 0 leaves the fingerprint unchanged. */
+/** Mixes `salt` into a fingerprint. A salt of 0 leaves the fingerprint unchanged. */
 export function withSalt(fingerprint: Fingerprint, salt: number): void {
   if (salt !== 0) finish((fingerprint[0] as number) ^ mixBits(salt), fingerprint[1] as number, fingerprint);
 }

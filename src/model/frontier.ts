@@ -1,17 +1,16 @@
 import { assert } from '../base/assert.ts';
 
 /**
- * A state that was reached and not expanded yet. Entries are packed into blocks of shared memory, each of which
- * belongs to one thread at a time. A packed entry has its length in words, the two halves of its key, its depth and
- * `eventually` bits, and the packed state.
+ * A state that has been reached but not yet expanded. Entries are packed into shared memory blocks, each owned by one thread at a time. A packed
+ * entry consists of its length in words, the two halves of its key, its depth and `eventually` bits, and the packed state.
  */
 export interface FrontierEntry {
   words: readonly number[];
   high: number;
   low: number;
-  /** The number of states on the path to it; 1 for an initial state. */
+  /** The length of the path to this state, in states. An initial state has depth 1. */
   depth: number;
-  /** The `eventually` properties that have not held yet on the path to the state, a bit each. */
+  /** A bitmask of the `eventually` properties that have not yet held on the path to this state. */
   waiting: number;
 }
 
@@ -19,10 +18,10 @@ export const mostEventually = 8;
 const waitingMask = (1 << mostEventually) - 1;
 const headerWords = 4;
 const blockWords = 2 ** 16;
-/** The index of the first entry in a block. The word before it has the number of used words. */
+/** The index of the first entry in a block. The preceding word holds the number of words in use. */
 const firstEntry = 1;
 
-/** Writes entries into blocks, and passes each full block on. */
+/** Writes entries into blocks and emits each block when it fills up. */
 export class FrontierWriter {
   readonly #emit: (block: SharedArrayBuffer) => void;
   #block: Int32Array | null = null;
@@ -46,7 +45,7 @@ export class FrontierWriter {
     this.#used = at;
   }
 
-  /** Passes on the last block, which is not full yet. */
+  /** Emits the last, partially filled block. */
   flush(): void {
     if (this.#block === null) return;
     this.#block[0] = this.#used;
@@ -65,7 +64,7 @@ export class FrontierReader {
     this.#at = at;
   }
 
-  /** The index of the next entry in the block. Another reader can continue from there. */
+  /** The index of the next entry in the block. Another reader can resume from this index. */
   get position(): number {
     return this.#at;
   }

@@ -2,38 +2,37 @@ import type { Fingerprint } from './fingerprint.ts';
 import type { StateView } from './state-view.ts';
 
 /**
- * A system as states and the actions between them. Every method must depend only on its arguments, because searches
- * replay paths, and each thread has a model of its own.
+ * A system described as states and the actions that lead from one state to another. Every method must depend only on its arguments, because searches
+ * replay paths and each thread has its own copy of the model.
  */
 export interface Model<State, Action> {
   readonly name: string;
   readonly properties: readonly Property<State>[];
   initialStates(): readonly State[];
-  /** The possible actions in a state, always in the same order. */
+  /** Returns the actions enabled in a state, always in the same order. */
   actions(state: State): readonly Action[];
-  /** Returns the state after an action, or null if the action changes nothing. Must not change the given state. */
+  /** Returns the state after an action, or null if the action has no effect. Must not modify `state`. */
   next(state: State, action: Action): State | null;
-  /** Whether a state is within the boundary of the model. The search ignores all other states. */
+  /** Whether a state is within the model's boundary. The search ignores states outside it. */
   withinBoundary(state: State): boolean;
   /**
-   * Equal states have equal fingerprints. Different ones have different fingerprints, except with a chance of 2^-64
-   * for each pair. A model with symmetry gives states that differ only by a permutation of its actors the same
-   * fingerprint, so the search visits one of them.
+   * Computes a state's fingerprint. Equal states have equal fingerprints, and any two distinct states collide with probability 2^-64. In a model with
+   * symmetry, states that differ only by a permutation of the actors share a fingerprint, so the search visits only one of them.
    */
   fingerprint(state: State, into: Fingerprint): void;
-  /** Encodes a state as 32-bit integers. So a search can store the state until it expands it, and pass it to other threads with the same model. */
+  /** Encodes a state as 32-bit integers, so that a search can store it until it is expanded and pass it to other threads running the same model. */
   pack(state: State): readonly number[];
   unpack(words: readonly number[]): State;
-  /** Memory that the copies of the model in all threads share, if they need any. */
+  /** Optional memory shared by every thread's copy of the model. */
   readonly memory?: unknown;
-  /** An action in words, for people. */
+  /** Returns a human-readable description of an action. */
   describeAction(action: Action): string;
   describeState(state: State): readonly string[];
-  /** The state as data for a page. Null if the lines of `describeState` are enough. */
+  /** Returns a structured view of the state for display on a page, or null if the output of `describeState` is sufficient. */
   viewState?(state: State): StateView | null;
   /** The names of the lifelines in a sequence diagram. Only actor models have them. */
   readonly lifelines?: readonly string[];
-  /** An action as a step of the sequence diagram. */
+  /** Converts an action to a sequence diagram step. */
   diagramStep?(state: State, action: Action): DiagramStep;
 }
 
@@ -41,9 +40,9 @@ export interface Model<State, Action> {
 export type Expectation = 'always' | 'sometimes' | 'eventually';
 
 /**
- * A search looks for a counterexample to `always` and `eventually`, and for an example of `sometimes`. A
- * counterexample to `eventually` is a path that ends in a state without successors, and on which the condition never
- * held. Endless loops and paths that a limit or the boundary cut off do not count.
+ * A condition that the search checks. The search looks for a counterexample to an `always` or `eventually` property, and for an example of a
+ * `sometimes` property. A counterexample to `eventually` is a path that reaches a terminal state without the condition ever holding. Cycles do not
+ * count, nor do paths cut off by a limit or the boundary.
  */
 export interface Property<State> {
   readonly name: string;
@@ -51,22 +50,26 @@ export interface Property<State> {
   holds(state: State): boolean;
 }
 
-/** One step in a sequence diagram. Lifelines are given by index. */
+/** One step in a sequence diagram. Lifelines are identified by index. */
 export interface DiagramStep {
   readonly lifeline: number;
-  /** Further lifelines that the event of this step affects, by index. */
+  /** The indexes of any other lifelines affected by this step's event. */
   readonly others?: readonly number[];
   readonly kind: 'deliver' | 'drop' | 'timeout' | 'input' | 'choice' | 'crash' | 'recover';
-  /** Describes the delivered or dropped message, or else the event: `vote (term 1, granted)`, `election time-out`. */
+  /**
+   * Describes the message that was delivered or dropped, such as `vote (term 1, granted)`. For other steps, describes the event, such as
+   * `election time-out`.
+   */
   readonly label: string;
   /**
-   * The message that this step delivers or drops; null if there is none. Equal messages on the network have the same `id`. `sentIn` is the index of
-   * the step that sent the message. It is only given if that step does not list the message in `sent`, and may lie between two steps: 1.5 is between
-   * steps 1 and 2.
+   * The message that this step delivers or drops, or null if there is none. Identical in-flight messages share an `id`.
+   *
+   * `sentIn` is the index of the step that sent the message, and is set only if that step does not list the message in `sent`. It may be fractional:
+   * 1.5 means between steps 1 and 2.
    */
   readonly message: { readonly id: number; readonly from: number; readonly sentIn?: number } | null;
   /** The messages that this step sends, in order. */
   readonly sent: readonly { readonly id: number; readonly to: number; readonly label: string }[];
-  /** Short remarks that the diagram shows at the lifeline, such as a new leader, a commit, or a failed assertion. */
+  /** Short notes shown next to the lifeline, for events such as a new leader, a commit or a failed assertion. */
   readonly notes: readonly string[];
 }

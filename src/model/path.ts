@@ -4,7 +4,7 @@ import { type Fingerprint, fingerprintOfText, fingerprintText, newFingerprint, w
 import type { Model } from './model.ts';
 import type { VisitedSet } from './visited-set.ts';
 
-/** A path through a model: an initial state, and one action after another. */
+/** A path through a model: an initial state followed by a sequence of actions. */
 export interface Path<State, Action> {
   readonly initial: State;
   readonly steps: readonly PathStep<State, Action>[];
@@ -16,18 +16,18 @@ export interface PathStep<State, Action> {
   readonly state: State;
 }
 
-/** The states of a path: the initial one, and the one after each step. */
+/** Returns the states along a path: the initial state, then the state after each step. */
 export function statesAlong<State, Action>({ initial, steps }: Path<State, Action>): State[] {
   return [initial, ...steps.map(({ state }) => state)];
 }
 
-/** The fingerprints of all states of a path, as in the explorer's links and in reports. */
+/** Returns the fingerprints of the states along a path, in the form used by explorer links and reports. */
 export function fingerprintsOf<State, Action>(model: Model<State, Action>, path: Path<State, Action>): string[] {
   return statesAlong(path).map((state) => textOfState(model, state));
 }
 
 /**
- * The path whose states have these fingerprints. Null if there is none. With symmetry, several paths share the
+ * Returns the path whose states have the given fingerprints, or null if there is none. With symmetry reduction, several paths share the same
  * fingerprints, and this returns one of them.
  */
 export function pathOfFingerprints<State, Action>(
@@ -37,7 +37,7 @@ export function pathOfFingerprints<State, Action>(
   return replay(model, fingerprints, (state) => ({ key: textOfState(model, state), waiting: 0 }));
 }
 
-/** The path by which a search first reached a state. `high` and `low` are the halves of the state's key. */
+/** Returns the path by which a search first reached a state. `high` and `low` are the two halves of the state's key. */
 export function pathTo<State, Action>(
   model: Model<State, Action>,
   visited: VisitedSet,
@@ -54,8 +54,8 @@ export function pathTo<State, Action>(
 }
 
 /**
- * The path whose states have these keys. The key of a state combines its fingerprint with the `eventually` properties that have not held yet on the
- * path.
+ * Returns the path whose states have the given keys. A state's key combines its fingerprint with the `eventually` properties that have not yet held
+ * on the path.
  */
 export function pathOfKeys<State, Action>(model: Model<State, Action>, keys: readonly string[]): Path<State, Action> {
   const bits = eventuallyBits(model.properties);
@@ -66,7 +66,7 @@ export function pathOfKeys<State, Action>(model: Model<State, Action>, keys: rea
   return present(path, 'a model depends only on its arguments, so that paths can be replayed');
 }
 
-/** The fingerprint of a state as hexadecimal digits. */
+/** Returns a state's fingerprint as a hexadecimal string. */
 export function textOfState<State, Action>(model: Model<State, Action>, state: State): string {
   return keyText(model, state, 0);
 }
@@ -79,8 +79,8 @@ export function keyText<State, Action>(model: Model<State, Action>, state: State
 }
 
 /**
- * Finds the path whose states have the given keys. Returns null if there is none. `keyOf` computes the key of a state. Its argument `waitingBefore`
- * has one bit for each `eventually` property that has not held up to the previous state, and is null for an initial state.
+ * Returns the path whose states have the given keys, or null if there is none. `keyOf` computes a state's key. Its `waitingBefore` argument is a
+ * bitmask of the `eventually` properties that were still pending in the previous state, or null for an initial state.
  */
 function replay<State, Action>(
   model: Model<State, Action>,

@@ -2,10 +2,7 @@ import { assert } from '../base/assert.ts';
 import { mixBits } from '../base/mix-bits.ts';
 import { type Fingerprint, finish } from './fingerprint.ts';
 
-/**
- * A hash of plain data (plain-values.ts) by content. It is the same in every run and on every machine, and does not
- * depend on the order of an object's keys.
- */
+/** Computes a content hash of plain data (plain-values.ts). The hash is stable across runs and machines, and is independent of object key order. */
 export function hashPlain(value: unknown, into: Fingerprint): void {
   walk(value);
   into[0] = high;
@@ -14,7 +11,7 @@ export function hashPlain(value: unknown, into: Fingerprint): void {
 
 /** Whether two plain values have the same content. */
 export function equalPlain(a: unknown, b: unknown): boolean {
-  // 0 and -0 count as different, because they have different hashes.
+  // Treat 0 and -0 as different, because they hash differently.
   if (a === b) return a !== 0 || Object.is(a, b);
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return Object.is(a, b);
   if (Array.isArray(a)) return Array.isArray(b) && equalItems(a, b);
@@ -26,7 +23,8 @@ export function equalPlain(a: unknown, b: unknown): boolean {
 type Fields = Readonly<Record<string, unknown>>;
 
 /**
- * The two halves of the hash that was computed last. They are variables, because returning a pair would allocate an object for each part of a value.
+ * The two halves of the most recently computed hash. They are module-level variables because returning a pair would allocate an object for every
+ * nested value.
  */
 let high = 0;
 let low = 0;
@@ -88,7 +86,7 @@ function hashFields(fields: Fields): void {
     if (part === undefined) continue;
     const name = hashOfText(key);
     walk(part);
-    // The hashes of the fields are added up, because a sum does not depend on the order of the keys.
+    // Sum the field hashes so that the result is independent of key order.
     h = (h + mixBits(Math.imul(high, 0x9e3779b1) ^ (name[0] as number))) | 0;
     l = (l + mixBits(Math.imul(low, 0x85ebca6b) ^ (name[1] as number))) | 0;
   }
@@ -101,7 +99,7 @@ function set(word: number): void {
   low = mixBits(high + 0x632be5ab);
 }
 
-/** The hash of a string. Hashes are cached, because most strings in states are a few names that repeat. */
+/** Returns a string's hash. Hashes are cached, because states mostly repeat the same few names. */
 function hashOfText(text: string): Fingerprint {
   const known = texts.get(text);
   if (known !== undefined) return known;

@@ -3,7 +3,7 @@ import type { Model, Property } from './model.ts';
 import { hashPlain } from './plain-hash.ts';
 import { plainOfWords, plainWords } from './plain-values.ts';
 
-/** The definition of a model whose states are plain data. Such states can be compared, stored and shown without functions for that. */
+/** Defines a model whose states are plain data. Such states can be compared, stored and displayed without custom functions. */
 export interface Rules<State, Action> {
   readonly name: string;
   readonly properties: readonly Property<State>[];
@@ -12,15 +12,15 @@ export interface Rules<State, Action> {
   next(state: State, action: Action): State | null;
   withinBoundary?(state: State): boolean;
   /**
-   * Returns one representative for all states that differ only by a permutation of equal parts, for example by sorting the parts. The search then
-   * visits only the representative. This is correct if each property has the same value in a state and in its representative.
+   * Maps all states that differ only by a permutation of interchangeable parts to one representative, for example by sorting the parts. The search
+   * visits only the representative. This is sound if every property has the same value in a state and in its representative.
    */
   representative?(state: State): State;
   describeAction?(action: Action): string;
   describeState?(state: State): readonly string[];
 }
 
-/** Makes a model from rules. `Plain` of plain-values.ts has the values that a state may contain. */
+/** Creates a model from rules. See `Plain` in plain-values.ts for the values that a state may contain. */
 export function plainModel<State, Action>(rules: Rules<State, Action>): Model<State, Action> {
   const { representative } = rules;
   return {
@@ -32,7 +32,7 @@ export function plainModel<State, Action>(rules: Rules<State, Action>): Model<St
     withinBoundary: (state) => rules.withinBoundary?.(state) ?? true,
     fingerprint: (state: State, into: Fingerprint) => hashPlain(representative?.(state) ?? state, into),
     pack: plainWords,
-    // The cast is safe, because the words come from `pack` and so encode a state.
+    // The cast is safe because the words were produced by `pack`, which encodes a state.
     unpack: (words) => plainOfWords(words) as State,
     describeAction: (action) => rules.describeAction?.(action) ?? JSON.stringify(action),
     describeState: (state) => rules.describeState?.(state) ?? JSON.stringify(state, null, 1).split('\n'),

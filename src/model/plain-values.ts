@@ -2,8 +2,7 @@ import { assert } from '../base/assert.ts';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 
 /**
- * Values that are only data, such as numbers, strings, arrays and objects. The model checker can compare, hash and store them, and pass them to other
- * threads.
+ * Pure data values, such as numbers, strings, arrays and objects. The model checker can compare, hash and store them, and pass them between threads.
  */
 export type Plain =
   | null
@@ -15,8 +14,8 @@ export type Plain =
   | { readonly [key: string]: Plain };
 
 /**
- * Encodes a value. Equal values have equal bytes, and different ones different bytes. The order of an object's keys
- * does not matter, and a key with the value undefined counts as absent.
+ * Encodes a value as bytes. Two values have the same encoding if and only if they are equal. Object key order is ignored, and a key whose value is
+ * undefined is treated as absent.
  */
 export function plainBytes(value: unknown): Uint8Array {
   write(value);
@@ -30,7 +29,7 @@ export function plainOfBytes(bytes: Uint8Array): unknown {
   return value;
 }
 
-/** Encodes a value as 32-bit integers: first the number of bytes, then the bytes themselves. */
+/** Encodes a value as 32-bit integers: the byte length, followed by the packed bytes. */
 export function plainWords(value: unknown): number[] {
   const bytes = plainBytes(value);
   const words = [bytes.length];
@@ -51,7 +50,7 @@ export function plainOfWords(words: readonly number[]): unknown {
 const writer = new ByteWriter(1024);
 
 const tags = { null: 0, false: 1, true: 2, integer: 3, number: 4, string: 5, bytes: 6, array: 7, object: 8 } as const;
-/** The lowest tag that stands for a small integer. The integer is the tag minus this number. Lower tags stand for types. */
+/** The first tag that encodes a small integer inline, as `tag - firstSmall`. Lower tags identify types. */
 const firstSmall = 16;
 
 function write(value: unknown): void {
@@ -64,7 +63,7 @@ function write(value: unknown): void {
   else writeObject(value);
 }
 
-/** The encoded bytes of a string. They are cached, because most strings in states are a few names that repeat. */
+/** Returns a string's encoded bytes. Encodings are cached, because states mostly repeat the same few names. */
 function bytesOfText(text: string): Uint8Array {
   const known = texts.get(text);
   if (known !== undefined) return known;

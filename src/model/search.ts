@@ -3,51 +3,55 @@ import type { Model, Property } from './model.ts';
 import { type Path, pathTo } from './path.ts';
 import type { VisitedSet } from './visited-set.ts';
 
-/** The strategies of a search: breadth-first, depth-first, or random walks. */
+/** The search strategies: breadth-first, depth-first and random walks. */
 export const strategies = ['bfs', 'dfs', 'simulation'] as const;
 export type Strategy = (typeof strategies)[number];
 
 export interface Limits {
-  /** The maximum length of a path, in states: an initial state has depth 1, as in the model checker stateright. Default: no limit. */
+  /** The maximum path length, in states. An initial state has depth 1, as in the Stateright model checker. Default: no limit. */
   readonly depth?: number;
-  /** Called regularly during a search. Returns the reason to end the search, or null to continue. */
+  /** Called periodically during a search. Returns a reason to stop, or null to continue. */
   stop?(progress: SearchProgress): 'time' | 'memory' | 'interrupt' | null;
   progress?(progress: SearchProgress): void;
 }
 
 export interface SearchProgress extends Readonly<Counts> {
-  /** The memory in bytes that the search uses for visited states and for those that it has yet to expand. */
+  /** The memory used by the visited set and the frontier, in bytes. */
   readonly bytes: number;
 }
 
 /**
- * The reason why a search ended before it had visited every state. `found`: it has found a counterexample, or has decided every property.
- * `too-large`: the model has more local states and messages than the memory for them can hold.
+ * The reason a search stopped before visiting every state. `found` means that it found a counterexample or decided every property. `too-large` means
+ * that the model has more local states and messages than the store can hold.
  */
 export type Cut = 'depth' | 'time' | 'memory' | 'interrupt' | 'found' | 'walks' | 'too-large';
 
 export interface SearchResult<State, Action> extends Readonly<Counts> {
   readonly strategy: Strategy;
-  /** The reason why the search ended early. Null if it visited every state within the boundary. */
+  /** The reason the search stopped early, or null if it visited every state within the boundary. */
   readonly cut: Cut | null;
   /**
-   * The path length, in states, up to which the search has visited every reachable state. 0 if unknown, as for random
-   * walks and for a depth-first search that was cut.
+   * The path length, in states, up to which the search has visited every reachable state. It is 0 if unknown, as with random walks or a depth-first
+   * search that stopped early.
    */
   readonly completeDepth: number;
   readonly findings: readonly Finding<State, Action>[];
 }
 
-/** The findings of a search about one property. */
+/** A search's result for one property. */
 export interface Finding<State, Action> {
   readonly property: Property<State>;
-  /** An example of a `sometimes` property, or a counterexample to another. Null if the search found none. */
+  /** An example of a `sometimes` property, or a counterexample to any other kind of property. Null if the search found none. */
   readonly path: Path<State, Action> | null;
 }
 
 /**
- * `violated`: there is a counterexample. `holds`: there is an example of `sometimes`, or no counterexample among all
- * states. `never`: no state is an example of `sometimes`. `open`: the search was cut before it could tell.
+ * The outcome of checking a property:
+ *
+ * - `violated`: a counterexample exists.
+ * - `holds`: a `sometimes` property has an example, or an exhaustive search found no counterexample to another kind of property.
+ * - `never`: no state satisfies a `sometimes` property.
+ * - `open`: the search stopped before it could decide.
  */
 export type PropertyOutcome = 'violated' | 'holds' | 'never' | 'open';
 
@@ -61,12 +65,12 @@ export function outcomeOf<State, Action>(
   return result.cut === null ? 'holds' : 'open';
 }
 
-/** Whether this error says that the model has grown too large. The findings so far are still valid. */
+/** Whether the error indicates that the model has grown too large. The findings so far remain valid. */
 export function isTooLarge(thrown: unknown): boolean {
   return (thrown as { code?: unknown } | null)?.code === 'model-too-large';
 }
 
-/** The findings about all properties. `sightings` has the state that decides each property, by index of the property. */
+/** Returns a finding for every property. `sightings` maps a property's index to the state that decides it. */
 export function findingsFrom<State, Action>(
   model: Model<State, Action>,
   visited: VisitedSet,
@@ -78,7 +82,7 @@ export function findingsFrom<State, Action>(
   });
 }
 
-/** Whether a search may end, because it has found a counterexample or has decided every property. */
+/** Whether a search can stop because it has found a counterexample or decided every property. */
 export function isDecided<State, Action>(
   model: Model<State, Action>,
   found: { has(property: number): boolean },

@@ -12,9 +12,8 @@ import type { DiagramStep, Model } from './model.ts';
 import { type Path, statesAlong } from './path.ts';
 
 /**
- * Draws a path of an actor model as a sequence diagram, a self-contained SVG document. Time goes down, with one row
- * for each step. An arrow starts where its message was sent and ends where it was delivered, so crossing arrows show
- * messages that overtook others.
+ * Renders a path through an actor model as a sequence diagram in a self-contained SVG document. Time runs downward, one row per step. Each arrow runs
+ * from where its message was sent to where it was delivered, so crossing arrows indicate that one message overtook another.
  */
 export function sequenceDiagram<State, Action>(
   model: Model<State, Action>,
@@ -54,7 +53,7 @@ export function diagramSteps<State, Action>(model: Model<State, Action>, path: P
 const titleHeight = 30;
 const titleSize = 16;
 
-/** The style sheet of sequence diagrams. It is constant, so that a content security policy can allow it by its hash. */
+/** The style sheet for sequence diagrams. It is constant so that a content security policy can allow it by hash. */
 export const diagramStyle = `
 .sequence { --d-page: #ffffff; --d-text: #1b1f24; --d-muted: #5b6570; --d-line: #9aa5b1; --d-arrow: #0b5cad; --d-bad: #c4202b; --d-event: #8a6100; --d-note: #fff4d6; }
 @media (prefers-color-scheme: dark) { .sequence { --d-page: #14171b; --d-text: #e4e7eb; --d-muted: #9aa5b1; --d-line: #5b6570; --d-arrow: #7cb7ff; --d-bad: #ff7b80; --d-event: #e0b155; --d-note: #3a3116; } }
@@ -75,14 +74,15 @@ export const diagramStyle = `
 .sequence .note { stroke: none; }
 `.trim();
 
-/** The description of a sequence diagram for screen readers. */
+/** Describes a sequence diagram for screen readers. */
 function nameOf({ lifelines, rows }: DiagramLayout, title = 'Sequence diagram'): string {
   const steps = rows.map(({ label }, at) => `${at + 1}: ${label}`).join('; ');
   return `${title}, of ${lifelines.map(({ name }) => name).join(', ')}. ${steps}`;
 }
 
 /**
- * Draws the lifelines, arrows and marks of a sequence diagram as SVG elements, but no labels. Put them into an `svg` element of the class `sequence`.
+ * Renders a sequence diagram's lifelines, arrows and marks as SVG elements, without labels. Place the elements inside an `svg` element with the class
+ * `sequence`.
  */
 export function drawLines({ height, lifelines, gaps, arrows, marks }: DiagramLayout): string[] {
   return [
@@ -110,7 +110,7 @@ function drawArrow({ kind, fromX, fromY, toX, toY, label }: Arrow): string {
   }
 }
 
-/** The tip of an arrow: a triangle that points along it. */
+/** Draws an arrowhead: a triangle pointing in the arrow's direction. */
 function tip(fromX: number, fromY: number, toX: number, toY: number): string {
   const length = Math.sqrt((toX - fromX) ** 2 + (toY - fromY) ** 2) || 1;
   const alongX = (toX - fromX) / length;

@@ -5,18 +5,20 @@ import { keyText, pathOfKeys } from './path.ts';
 import { type Cut, type Finding, isDecided, type Limits, type SearchResult } from './search.ts';
 
 /**
- * The number of visited states after which random walks check the limits again. They do not count walks instead, because a single walk may be long.
+ * The number of states that random walks visit between limit checks. The interval is measured in states rather than walks, because a single walk may
+ * be long.
  */
 export const statesPerCheck = 1024;
-/** The maximum number of states in a random walk if the user gives no limit. */
+/** The default maximum length of a random walk, in states. */
 export const defaultWalkDepth = 100;
 
-/** The shortest path that decides each property, by index of the property. A path is given by the keys of its states. */
+/** Maps a property's index to the shortest path that decides it. A path is stored as a list of state keys. */
 export type Trails = Map<number, readonly string[]>;
 
 /**
- * Makes random walks through a model, each from an initial state to an end or to the depth limit. They suit models that are too large for a search.
- * Walks can find counterexamples, but cannot prove that there are none. Runs on this thread; `searchInParallel` uses all cores.
+ * Performs random walks through a model. Each walk runs from an initial state to a terminal state or the depth limit. Random walks suit models that
+ * are too large to search exhaustively: they can find counterexamples, but cannot prove that none exist. Runs on the current thread;
+ * `searchInParallel` uses all cores.
  */
 export function simulate<State, Action>(
   model: Model<State, Action>,
@@ -59,9 +61,7 @@ interface Walk<State> {
   readonly met: Set<string>;
 }
 
-/**
- * Makes random walks through a model. It forgets the visited states after each walk, so `unique` counts a state once for each walk that visits it.
- */
+/** Performs random walks through a model. Visited states are forgotten after each walk, so `unique` counts a state once per walk that visits it. */
 export class Walker<State, Action> {
   readonly counts: Counts = { states: 0, unique: 0, depth: 0, outside: 0 };
   readonly trails: Trails = new Map();
@@ -69,7 +69,7 @@ export class Walker<State, Action> {
   readonly #random: Random;
   readonly #depth: number;
   readonly #bits: ReadonlyMap<number, number>;
-  /** The walk in progress; null if the last one has ended. */
+  /** The walk in progress, or null between walks. */
   #walk: Walk<State> | null = null;
 
   constructor(model: Model<State, Action>, random: Random, depth: number) {
@@ -79,14 +79,14 @@ export class Walker<State, Action> {
     this.#bits = eventuallyBits(model.properties);
   }
 
-  /** Visits states until `walks` walks have ended, or until `states` states were visited. Returns the number of ended walks. */
+  /** Walks until `walks` walks have finished or `states` states have been visited. Returns the number of finished walks. */
   walk(walks: number, states: number): number {
     let ended = 0;
     for (let left = states; left > 0 && ended < walks; left--) if (this.#goOn()) ended++;
     return ended;
   }
 
-  /** Visits the next state of the current walk, or the first state of a new one. Returns whether the walk has ended. */
+  /** Visits the next state of the current walk, or the first state of a new one. Returns whether the walk has finished. */
   #goOn(): boolean {
     const walk = this.#walk ?? this.#begin();
     if (walk === null) return true;
@@ -106,7 +106,7 @@ export class Walker<State, Action> {
     return this.#walk === null;
   }
 
-  /** Begins a walk at an initial state. Null if there is none. */
+  /** Starts a walk at an initial state. Returns null if there is no initial state. */
   #begin(): Walk<State> | null {
     const initials = this.#model.initialStates().filter((state) => this.#model.withinBoundary(state));
     if (initials.length === 0) return null;

@@ -1,9 +1,9 @@
-/** A state of a model as data that a page can draw, in place of the lines of `describeState`. Lifelines are given by index. */
+/** A structured view of a model state, which a page can draw instead of showing the output of `describeState`. Lifelines are identified by index. */
 export interface StateView {
-  /** Describes each node, in the order of the lifelines. A page draws it as a card. */
+  /** One entry per node, in lifeline order. A page draws each as a card. */
   readonly nodes: readonly NodeCard[];
   readonly messages: readonly MessageOnTheWay[];
-  /** The parts of the state that belong neither to a node nor to a message, as lines of text. */
+  /** Lines of text describing the parts of the state that do not belong to any node or message. */
   readonly notes: readonly string[];
 }
 
@@ -11,13 +11,13 @@ export interface NodeCard {
   readonly name: string;
   /** One or two words, such as `leader` or `down`. */
   readonly status: string;
-  /** How much the status stands out. A follower is plain, a candidate busy, and a leader active. */
+  /** How prominently the status is displayed: `plain` for a follower, `busy` for a candidate, `active` for a leader. */
   readonly tone: 'plain' | 'busy' | 'active' | 'down';
-  /** A few short values, such as term, vote and commit index. All nodes have them in the same order. */
+  /** A few short values, such as the term, vote and commit index. The order is the same for every node. */
   readonly facts: readonly { readonly name: string; readonly value: string }[];
   /** The names of the timers that are set. */
   readonly timers: readonly string[];
-  /** The entries of the node's log. Null if the node has no log. */
+  /** The node's log entries, or null if it has no log. */
   readonly log: readonly LogBox[] | null;
   /** Further details about the node, one line each. */
   readonly more: readonly string[];
@@ -30,7 +30,7 @@ export interface LogBox {
   readonly durable: boolean;
 }
 
-/** A message on the network. Equal messages appear once, with their count. */
+/** An in-flight message. Identical messages are listed once, with a count. */
 export interface MessageOnTheWay {
   readonly from: number;
   readonly to: number;

@@ -2,13 +2,12 @@ import { assert, present } from '../base/assert.ts';
 import type { Fingerprint } from './fingerprint.ts';
 
 /**
- * The visited states. An entry has 16 bytes: the fingerprint of the state, and that of the state before it on the
- * path that reached it first. Several threads insert at once without locks, in shared memory.
+ * The set of visited states. Each 16-byte entry holds a state's fingerprint and the fingerprint of its predecessor on the path that first reached it.
+ * The set lives in shared memory, and threads insert into it concurrently without locks.
  *
- * The table consists of segments of a fixed size, which low bits of the fingerprint choose. Each segment is a hash
- * table with open addressing. The table grows by doubling the number of segments: segment i gives half of its entries
- * to segment i + n, so growing never needs the old and the new table at once. Segments are 42 to 84 % full, so a
- * state costs at most 39 bytes once the first segments are full.
+ * The table is divided into fixed-size segments, selected by the fingerprint's low bits. Each segment is an open-addressing hash table. The table
+ * grows by doubling the number of segments: segment i moves half of its entries to segment i + n, so the old and new tables never have to coexist.
+ * Segments are 42% to 84% full, so a state costs at most 39 bytes once the initial segments have filled up.
  */
 export class VisitedSet {
   #segments: readonly Int32Array[];
@@ -23,18 +22,18 @@ export class VisitedSet {
     return new VisitedSet(Array.from({ length: segmentsAtFirst }, () => new SharedArrayBuffer(segmentBytes)));
   }
 
-  /** Creates a visited set in the memory of another thread's set, so that both threads share the entries. */
+  /** Creates a visited set backed by the memory of another thread's set, so that both threads share the same entries. */
   static of(segments: readonly SharedArrayBuffer[]): VisitedSet {
     return new VisitedSet(segments);
   }
 
-  /** Takes over the memory of the set after another thread has enlarged it. */
+  /** Switches to the new segments after another thread has grown the set. */
   take(segments: readonly SharedArrayBuffer[]): void {
     this.#segments = segments.map((segment) => new Int32Array(segment));
     this.#mask = segments.length - 1;
   }
 
-  /** The memory of the set, for passing it to other threads. */
+  /** The set's shared memory, for passing to other threads. */
   get segments(): SharedArrayBuffer[] {
     return this.#segments.map((segment) => segment.buffer as SharedArrayBuffer);
   }
@@ -47,12 +46,12 @@ export class VisitedSet {
     return this.#segments.reduce((sum, segment) => sum + countOf(segment), 0);
   }
 
-  /** Whether the set must grow soon. A full set still has room for the insertions that other threads are making. */
+  /** Whether the set must grow soon. A full set still has room for other threads' in-progress insertions. */
   get isFull(): boolean {
     return this.#segments.some((segment) => countOf(segment) >= fullCount);
   }
 
-  /** Inserts a state with the fingerprint of its parent, which is 0, 0 for an initial state. Returns whether the state is new. */
+  /** Inserts a state along with its parent's fingerprint, which is (0, 0) for an initial state. Returns whether the state is new. */
   insert(fingerprint: Fingerprint, parentHigh: number, parentLow: number): boolean {
     const high = nonZero(fingerprint[0] as number);
     const low = nonZero(fingerprint[1] as number);
@@ -61,7 +60,7 @@ export class VisitedSet {
     for (let probes = 0; probes < slots; probes++) {
       let found = segment[at] as number;
       if (found === 0) {
-        // The thread that sets the high half of the fingerprint owns the entry. It sets the low half last, which tells other threads that the entry
+        // The thread that sets the fingerprint's high half owns the entry. It writes the low half last, which signals to other threads that the entry
         // is complete.
         found = Atomics.compareExchange(segment, at, 0, high);
         if (found === 0) {
@@ -79,7 +78,8 @@ export class VisitedSet {
   }
 
   /**
-   * Finds the parent of a state, and writes its fingerprint into `parent`: 0, 0 for an initial state. Returns false if the state is not in the set.
+   * Looks up a state's parent and writes the parent's fingerprint to `parent`, or (0, 0) for an initial state. Returns false if the state is not in
+   * the set.
    */
   parentOf(fingerprint: Fingerprint, parent: Fingerprint): boolean {
     const high = nonZero(fingerprint[0] as number);
@@ -96,7 +96,7 @@ export class VisitedSet {
     return false;
   }
 
-  /** Doubles the number of segments. No other thread may use the set meanwhile, and each must call `take` afterwards. */
+  /** Doubles the number of segments. Requires exclusive access to the set. Every other thread must call `take` afterwards. */
   grow(): void {
     const count = this.#segments.length;
     const added = this.#segments.map(() => new Int32Array(new SharedArrayBuffer(segmentBytes)));
@@ -113,17 +113,17 @@ export class VisitedSet {
 
 const slots = 2 ** 16;
 /**
- * The initial number of segments, with room for 200,000 states. Growing costs noticeable time in searches of up to a
- * second, which find about this many.
+ * The initial number of segments, enough for 200,000 states. A one-second search finds about that many, and growing the set would noticeably slow
+ * down such short searches.
  */
 const segmentsAtFirst = 4;
 const fullCount = Math.floor(slots * 0.84);
 const lastSlot = 4 * (slots - 1);
-/** The index of the word in a segment that has the number of used slots. This word comes after the slots. */
+/** The index of the word that holds a segment's count of used slots. It follows the slots. */
 const countAt = 4 * slots;
 const segmentBytes = 4 * (countAt + 4);
 
-/** Distributes the entries of the segment `old` over two segments. `bit` of an entry's fingerprint decides between `segment` and `added`. */
+/** Splits the entries of `old` between `segment` and `added`, according to `bit` in each entry's fingerprint. */
 function splitSegment(old: Int32Array, segment: Int32Array, added: Int32Array, bit: number): void {
   segment.fill(0);
   for (let from = 0; from < countAt; from += 4) {
@@ -137,7 +137,7 @@ function splitSegment(old: Int32Array, segment: Int32Array, added: Int32Array, b
   }
 }
 
-/** The low half of the fingerprint in a slot. Waits if another thread is still writing the entry. */
+/** Returns the low half of a slot's fingerprint. Spins if another thread is still writing the entry. */
 function lowHalf(segment: Int32Array, at: number): number {
   let low = segment[at + 1] as number;
   while (low === 0) low = Atomics.load(segment, at + 1);
@@ -152,7 +152,7 @@ function countOf(segment: Int32Array): number {
   return Atomics.load(segment, countAt);
 }
 
-/** Half of a fingerprint as the set stores it: 1 instead of 0, because 0 marks an empty slot. */
+/** Converts half of a fingerprint to its stored form. Maps 0 to 1, because 0 marks an empty slot. */
 function nonZero(half: number): number {
   return half === 0 ? 1 : half;
 }

@@ -15,8 +15,8 @@ const troubles = ['drift', 'jump'] as const;
 const measureMs = 400;
 const statusTimeoutMs = 1000;
 /**
- * Accepted error of a measured clock rate. Measurements are not exact, because a status request takes time. The options `rate` and `jump` must change
- * a clock by more than twice the accepted error.
+ * The tolerance for a measured clock rate. Measurements are inexact because a status request takes time. The `rate` and `jump` options must change a
+ * clock by more than twice the corresponding tolerance.
  */
 const rateTolerance = 0.02;
 const jumpToleranceMs = 28;
@@ -72,7 +72,7 @@ export const clock: NemesisKind = {
   }),
 };
 
-/** The fault that changes the clocks of `nodes`. `changes` has one change for each node, in the same order. */
+/** Creates a fault that changes the clocks of `nodes`. `changes[i]` applies to `nodes[i]`. */
 function faultOf(nodes: readonly string[], changes: readonly ClockChange[], cluster: Cluster): Fault {
   const clocks = present(cluster.clocks, 'only what can be injected is aimed');
   const undone = changes.map(({ rate, jumpMs }) => ({
@@ -82,7 +82,7 @@ function faultOf(nodes: readonly string[], changes: readonly ClockChange[], clus
   let injected: Change | null = null;
   return {
     description: nodes.map((node, place) => `${node} ${inWords(changes[place] ?? {})}`).join(', '),
-    // A node with a wrong clock may start elections too early, so only the others are sure to make progress.
+    // A node with a faulty clock may start elections too early, so only the other nodes are guaranteed to make progress.
     leavesQuorum: leavesQuorum(cluster, nodes),
     hit: nodes,
     inject: async () => {
@@ -91,8 +91,8 @@ function faultOf(nodes: readonly string[], changes: readonly ClockChange[], clus
     },
     heal: async () => {
       const healed = await change(cluster, clocks, nodes, undone);
-      // Repairing the clocks does not prove that the fault had an effect, but the drift before the repair does. A small drift may be invisible at the
-      // start of the fault, because the network is slow, and visible now, because more time has passed.
+      // Restoring the clocks does not prove that the fault had an effect, but drift accumulated before the restore does. On a slow network, a small
+      // drift may be undetectable when the fault starts and only become measurable now that more time has passed.
       const unseenFrom = injected?.effective === false ? injected.observed.start : [];
       const drifted = driftBetween(nodes, changes, unseenFrom, healed.observed.before);
       return { ...healed, evidence: [...drifted, ...healed.evidence], effective: drifted.length > 0 };
@@ -119,7 +119,7 @@ interface Change extends Evidence {
   readonly observed: { readonly before: Looks; readonly start: Looks; readonly end: Looks };
 }
 
-/** Describes the clock drift of each node whose clock has drifted as requested between two measurements. */
+/** Describes the drift of each node whose clock drifted as requested between two measurements. */
 function driftBetween(nodes: readonly string[], changes: readonly ClockChange[], from: Looks, to: Looks): string[] {
   return nodes.flatMap((node, place) => {
     const [start, end] = [from[place] ?? null, to[place] ?? null];
@@ -129,8 +129,8 @@ function driftBetween(nodes: readonly string[], changes: readonly ClockChange[],
 }
 
 /**
- * Changes the clocks, and compares them with true time before and after. The result is `effective` if at least one clock did what was
- * requested and now differs from a correct one.
+ * Changes the clocks and compares them with true time before and after. The result is `effective` if at least one clock changed as requested and now
+ * differs from a correct clock.
  */
 async function change(
   cluster: Cluster,
@@ -154,7 +154,8 @@ async function change(
 }
 
 /**
- * A reading of a node's clocks, with the true time at that moment. If the node's status does not report its clocks, the cluster reads them.
+ * A reading of a node's clocks, paired with the true time of the reading. If the node's status does not include its clocks, they are read through the
+ * cluster instead.
  */
 interface Look {
   readonly nowNs: number;
@@ -163,7 +164,7 @@ interface Look {
   readonly trueNs: number;
 }
 
-/** The time within which a reading should be made, and the number of attempts at that. The quickest one counts. */
+/** The target duration of a clock reading, and the maximum number of attempts to meet it. The fastest reading is used. */
 const quickNs = 5e6;
 const mostLooks = 5;
 
@@ -194,15 +195,15 @@ async function readClocks(cluster: Cluster, clocks: ClockFaults, node: string): 
 }
 
 /**
- * Compares a node's clocks with true time: the speed of the monotonic clock, and the jump of the wall clock. `asAsked` says whether they match the
- * requested change, and `unhurt` whether they match a correct clock.
+ * Compares a node's clocks with true time, measuring the monotonic clock's rate and the wall clock's jump. `asAsked` reports whether the measurements
+ * match the requested change, and `unhurt` whether they match a correct clock.
  */
 function compared(node: string, change: ClockChange, before: Look | null, start: Look | null, end: Look | null) {
   if (before === null || start === null || end === null || before.boot !== start.boot || start.boot !== end.boot) {
     return { sentence: `${node}: did not answer throughout`, asAsked: false, unhurt: true };
   }
   const rate = (end.nowNs - start.nowNs) / (end.trueNs - start.trueNs);
-  // The node reads both clocks at the same moment, so the duration of the requests does not matter here.
+  // The node reads both clocks at the same instant, so request latency does not matter here.
   const jumpMs = start.wallMs - before.wallMs - (start.nowNs - before.nowNs) / 1e6;
   const rateIs = (wanted: number): boolean => Math.abs(rate - wanted) < rateTolerance * wanted;
   const jumpIs = (wantedMs: number): boolean => Math.abs(jumpMs - wantedMs) < jumpToleranceMs;

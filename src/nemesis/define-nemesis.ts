@@ -7,34 +7,34 @@ import type { Evidence, Fault, NemesisKind } from './nemesis.ts';
 import { leavesQuorum, NodeTargets, nodesOf, targetOption } from './targets.ts';
 
 /**
- * A nemesis written by the user. `inject` starts a fault and `heal` ends it. `observe` looks at the nodes independently, to detect faults
- * without effect. `Seen` is the type of such an observation of one node, which must be JSON.
+ * A user-defined nemesis. `inject` starts a fault and `heal` ends it. `observe` inspects the nodes independently, to detect faults that had no
+ * effect. `Seen` is the type of one node's observation, and must be JSON-serializable.
  */
 export interface NemesisDefinition<Seen = unknown> {
   /** The name shown in reports. Lower-case letters, digits and hyphens, such as `fill-memory`. */
   readonly name: string;
   readonly summary: string;
-  /** Additional options. Every nemesis has `target`, `nodes`, `every`, `for` and `at`. */
+  /** Additional options, beyond the standard `target`, `nodes`, `every`, `for` and `at`. */
   readonly options?: Readonly<Record<string, SystemOption>>;
-  /** Starts the fault. If this method rejects, the fault counts as having no effect, but `heal` is still called. */
+  /** Starts the fault. If this method rejects, the fault is considered ineffective, but `heal` is still called. */
   readonly inject: (fault: OwnFault) => Promise<unknown>;
   /**
-   * Ends the fault. Pauses, kills and cuts made through `fault.cluster` are undone automatically. If this method rejects, the fault counts as still
-   * active.
+   * Ends the fault. Pauses, kills and link cuts performed through `fault.cluster` are undone automatically. If this method rejects, the fault is
+   * considered still active.
    */
   readonly heal?: (fault: OwnFault) => Promise<unknown>;
   /** Observes one node. Called before the fault, after it has started, and just before it ends. */
   readonly observe: (node: TestedNode, plan: ClusterPlan) => Promise<Seen>;
-  /** Decides from the observations whether a node was affected. `during` is null if the node did not answer within a second. */
+  /** Determines from the observations whether a node was affected. `during` is null if the node did not respond within one second. */
   readonly hasEffect: (before: Seen, during: Seen | null) => boolean;
 }
 
 export interface OwnFault {
-  /** The nodes that the user's nemesis should hit. */
+  /** The nodes that the nemesis should target. */
   readonly nodes: readonly TestedNode[];
   readonly options: Readonly<Record<string, string>>;
   readonly plan: ClusterPlan;
-  /** The functions of the harness that kill, pause and disconnect nodes. They accept the name of any node. */
+  /** Harness functions that kill, pause and disconnect nodes. They accept any node's name. */
   readonly cluster: Pick<Cluster, 'kill' | 'restart' | 'pause' | 'resume'> & {
     readonly cut: (links: readonly Link[]) => Promise<void>;
   };
@@ -55,7 +55,7 @@ export function defineNemesis<Seen>(definition: NemesisDefinition<Seen>): Nemesi
   });
 }
 
-/** Adapts a nemesis written by the user to the interface of the built-in ones. */
+/** Adapts a user-defined nemesis to the interface used by the built-in nemeses. */
 export function nemesisKindOf<Seen>(definition: NemesisDefinition<Seen>): NemesisKind {
   const { name, summary, options: own = {} } = definition;
   const summaries = Object.entries(own).map(([option, about]) => [option, `${about.summary} (${about.default})`]);
@@ -90,7 +90,7 @@ function faultOf<Seen>(
   options: OwnFault['options'],
   cluster: Cluster,
 ): Fault {
-  /** The nodes that this fault has paused or killed, and that must run again afterwards. */
+  /** The nodes that this fault has paused or killed. They are resumed or restarted when the fault heals. */
   const stopped = new Set<string>();
   const ownFault = (fault: string): OwnFault => ({
     nodes: names.map((node) => new TestedNode(node, cluster, orderTimeoutMs)),
@@ -153,7 +153,7 @@ function faultOf<Seen>(
   };
 }
 
-/** Observes one node with the user's function. Resolves to null if the node does not answer in time. */
+/** Observes one node using the user's `observe` function. Resolves to null if the node does not respond in time. */
 async function observed<Seen>(
   { observe }: NemesisDefinition<Seen>,
   cluster: Cluster,
@@ -167,7 +167,7 @@ async function observed<Seen>(
   }
 }
 
-/** The error message if the user's function fails or takes too long. Null if it succeeds. */
+/** Calls a user-supplied function. Resolves to an error message if it fails or times out, or to null if it succeeds. */
 async function failureOf(cluster: Cluster, call: () => Promise<unknown>): Promise<string | null> {
   try {
     await systemAnswer(cluster, orderTimeoutMs, call());

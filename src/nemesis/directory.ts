@@ -10,8 +10,8 @@ const faults = [...faultsInTurn, 'late'] as const;
 const targets = ['one', 'leader'] as const satisfies readonly Target[];
 
 /**
- * Treats the data of nodes as operators do who restore, copy or lose it. A system cannot work with such a node, but it must refuse the node and keep
- * its promises.
+ * The nemesis that simulates an operator restoring, copying or losing a node's data. A system cannot use such a node, but it must reject the node and
+ * uphold its guarantees.
  */
 export const directory: NemesisKind = {
   name: 'directory',
@@ -45,10 +45,10 @@ export const directory: NemesisKind = {
     random.integer(1, 2) === 1 ? {} : { fault: random.pick(nodeCount < leastForLate ? faultsInTurn : faults) },
 };
 
-/** The smallest cluster that works while one of its nodes has not come yet. */
+/** The smallest cluster that can operate while one of its nodes has not started yet. */
 const leastForLate = 3;
 
-/** The node that is missing from the start of the run with `fault=late`; by default the last one. Null for other faults. */
+/** With `fault=late`, returns the node that is absent at the start of the run, by default the last node. Returns null for other faults. */
 function lateTarget(options: NemesisOptions, nodes: readonly string[]): FaultTarget | null {
   if (options.get('fault') !== 'late') return null;
   if (nodes.length < leastForLate) {
@@ -63,7 +63,7 @@ function lateTarget(options: NemesisOptions, nodes: readonly string[]): FaultTar
   return { fault: 'late', nodes: (namedNodes(options, 'directory', { nodes }) ?? nodes.slice(-1)).slice(0, 1) };
 }
 
-/** The fault that gives a node other data than its own. The other nodes must refuse it until it has its own data again. */
+/** Creates a fault that replaces a node's data. The other nodes must reject that node until its own data is restored. */
 function replaced(node: string, by: 'old-copy' | 'empty', cluster: Cluster): Fault {
   const directories = present(cluster.directories, 'only what can be injected is aimed');
   return {
@@ -83,7 +83,9 @@ function replaced(node: string, by: 'old-copy' | 'empty', cluster: Cluster): Fau
   };
 }
 
-/** The fault that begins another cluster with the data of this one. Both must work, and never speak to each other. */
+/**
+ * Creates a fault that starts a second cluster from this cluster's data. Both clusters must work, and they must never communicate with each other.
+ */
 function besides(node: string, kind: 'copy' | 'backup', cluster: Cluster): Fault {
   const directories = present(cluster.directories, 'only what can be injected is aimed');
   return {
@@ -101,7 +103,7 @@ function besides(node: string, kind: 'copy' | 'backup', cluster: Cluster): Fault
   };
 }
 
-/** The fault of a node that belongs to the first members, and is started for the first time when the others have worked for a while. */
+/** Creates a fault that delays an initial member's first start until the other nodes have been running for a while. */
 function startedLate(node: string, cluster: Cluster): Fault {
   const look = async (when: string): Promise<Evidence & { readonly starts: number }> => {
     const { starts, detail } = await cluster.observe(node);

@@ -8,7 +8,7 @@ import { drawTarget, leavesQuorum, NodeTargets, nodesOf, targetOption } from './
 
 const troubles = ['slow', 'full', 'eio', 'flip'] as const;
 
-/** The nemesis that makes disks slow, full or faulty, or flips a bit in data written earlier. */
+/** The nemesis that makes disks slow, full or faulty, or flips a bit in previously written data. */
 export const disk: NemesisKind = {
   name: 'disk',
   summary: 'makes the disks of some nodes slow, full or faulty, or flips a bit in their logs while they are down',
@@ -49,7 +49,7 @@ export const disk: NemesisKind = {
   }),
 };
 
-/** The position of a bit in a node's log: `share` from 0 (start) to 1 (end), and the number of the bit in its byte. */
+/** The position of a bit in a node's log. `share` is the relative offset, from 0 (start) to 1 (end), and `bit` is the bit's index within its byte. */
 interface Flip {
   readonly share: number;
   readonly bit: number;
@@ -57,7 +57,7 @@ interface Flip {
 
 type Impairment = Exclude<(typeof troubles)[number], 'flip'>;
 
-/** The settings that give a disk the requested fault. `delayMs` is the mean delay of a sync on a slow disk, in milliseconds. */
+/** Returns the disk settings that produce the given fault. `delayMs` is the mean sync delay on a slow disk, in milliseconds. */
 function impairmentOf(fault: Impairment, delayMs: number): DiskImpairment {
   switch (fault) {
     case 'slow': {
@@ -73,7 +73,7 @@ function impairmentOf(fault: Impairment, delayMs: number): DiskImpairment {
 }
 
 /**
- * The fault that makes the disks of some nodes slow, full or faulty. A node may exit because of a disk error, which is correct behaviour. It is
+ * Creates a fault that makes some nodes' disks slow, full or faulty. Exiting on a disk error is correct behavior, and a node that does so is
  * restarted when the fault ends.
  */
 function impaired(fault: Impairment, nodes: readonly string[], delayMs: number, cluster: Cluster): Fault {
@@ -100,7 +100,8 @@ function impaired(fault: Impairment, nodes: readonly string[], delayMs: number, 
 }
 
 /**
- * Collects evidence that the fault affected the nodes. A full or faulty disk had an effect if the last output of a node names the error. A slow disk had an effect if syncs took at least 1.5 times as long as before.
+ * Collects evidence that the fault affected the nodes. A full or faulty disk counts as effective if a node's last output mentions the error. A slow
+ * disk counts as effective if syncs took more than 1.5 times as long as before.
  */
 async function effectOn(
   cluster: Cluster,
@@ -152,7 +153,7 @@ function refusal(fault: 'full' | 'eio', then: DiskCounters, now: DiskCounters, w
   };
 }
 
-/** The fault that kills nodes and flips one bit in the log of each. A node must refuse to start until its bit is flipped back. */
+/** Creates a fault that kills nodes and flips one bit in each node's log. A node must refuse to start until the bit is flipped back. */
 function flipped(nodes: readonly string[], flips: readonly Flip[], cluster: Cluster): Fault {
   const disks = present(cluster.disks, 'only what can be injected is aimed');
   return {

@@ -4,7 +4,7 @@ import type { Fault, NemesisKind } from './nemesis.ts';
 import { endingBy, outage, signals } from './outage.ts';
 import { drawTarget, nodesOf, nodeTargets, targetOption } from './targets.ts';
 
-/** The nemesis that ends nodes and restarts them. They lose their memory and connections, but not their files. */
+/** The nemesis that kills nodes and restarts them. They lose their memory and connections, but keep their files. */
 export const kill: NemesisKind = {
   name: 'kill',
   summary: 'ends nodes with SIGKILL, or with SIGTERM in good order, and restarts them afterwards',

@@ -14,18 +14,15 @@ import { isNodes, leavesQuorum, NodeTargets, nodesOption, notOfThisCluster, type
 
 const targets = ['one', 'minority', 'majority', 'leader'] as const satisfies readonly Target[];
 
-/**
- * Time limit for each change of the members, in milliseconds. The change is requested repeatedly while there is no leader or another change is under
- * way.
- */
+/** The timeout for each membership change, in milliseconds. The request is retried while there is no leader or another change is in progress. */
 const changePatienceMs = 5000;
 const seeingPatienceMs = 2000;
-/** The time in milliseconds for which the cluster tries to add members that are down. */
+/** How long the cluster tries to add members that are down, in milliseconds. */
 const absencePatienceMs = 1000;
-/** Time limit for making all nodes voters again, in milliseconds. Other faults usually leave the cluster without a quorum for a shorter time. */
+/** The timeout for restoring all nodes to voters, in milliseconds. Quorum loss caused by other faults usually ends sooner than this. */
 const healPatienceMs = 30_000;
 
-/** Removes nodes from the cluster's membership or demotes them to learners. All become voters again when the fault ends. */
+/** The nemesis that removes nodes from the cluster or demotes them to learners. All nodes become voters again when the fault ends. */
 export const membership: NemesisKind = {
   name: 'membership',
   summary: 'removes nodes from the cluster, replaces them or makes them learners; all become voters again afterwards',
@@ -56,17 +53,18 @@ export const membership: NemesisKind = {
 };
 
 /**
- * The fault that requests the memberships in `stages` one after the other. Nodes that do not vote at some stage count as hit. The fault leaves a
- * quorum only if the remaining nodes are a majority of all nodes. They are then also a majority of the voters at every stage, and in both halves of a
- * joint configuration.
+ * Creates a fault that requests each membership in `stages`, in order. A node counts as hit if it is not a voter in some stage.
+ *
+ * The fault leaves a quorum only if the unaffected nodes form a majority of all nodes. In that case they also form a majority of the voters at every
+ * stage, and in both halves of a joint configuration.
  */
 function faultOf(shape: string, stages: readonly MemberNames[], cluster: Cluster): Fault {
   const nodes = servingNodes(cluster);
   const hit = notVoting(nodes, stages);
   const last = stages.at(-1) as MemberNames;
-  /** The nodes that stay down during the whole fault, even while they are added to the cluster again. */
+  /** The nodes that stay down for the entire fault, even while they are being added back to the cluster. */
   const absent = shape === 'absent' ? hit : [];
-  /** The memberships that were already in force before this fault. They do not prove that the fault had an effect. */
+  /** The memberships that were already in effect before this fault. Observing one of them does not prove that the fault had an effect. */
   const found: MemberNames[] = [];
   const isEffect = (stage: MemberNames, seeing: readonly string[]): boolean =>
     isMajority(seeing, stage) && !found.includes(stage);

@@ -2,15 +2,15 @@ import type { Random } from '../base/random.ts';
 import type { MemberNames } from '../cluster/membership.ts';
 
 /**
- * The ways to change the members of a cluster. Nodes are removed, become learners (`demote`), or are replaced. `churn` changes the whole membership
- * several times. With `absent`, nodes are removed and killed, and are added again while they are still down.
+ * The kinds of membership change. Nodes can be removed, demoted to learners or replaced. `churn` changes the entire membership several times.
+ * `absent` removes and kills nodes, then adds them back while they are still down.
  */
 export const membershipShapes = ['remove', 'demote', 'replace', 'churn', 'absent'] as const;
 export type MembershipShape = (typeof membershipShapes)[number];
 
 const churnStages = 5;
 
-/** The memberships to request one after the other. Each has at least one voter. */
+/** Returns the sequence of memberships to request. Each has at least one voter. */
 export function stagesOf(
   shape: MembershipShape,
   nodes: readonly string[],
@@ -36,7 +36,7 @@ function without(nodes: readonly string[], targets: readonly string[]): MemberNa
   return { voters: nodes.filter((node) => !targets.includes(node)), learners: [] };
 }
 
-/** Draws a random membership with at least one voter and at least one node that does not vote. */
+/** Returns a random membership with at least one voter and at least one non-voter. */
 function anyMembership(nodes: readonly string[], random: Random): MemberNames {
   const shuffled = random.shuffle(nodes);
   const voterCount = random.integer(1, nodes.length - 1);
@@ -45,7 +45,7 @@ function anyMembership(nodes: readonly string[], random: Random): MemberNames {
   return { voters: sorted(0, voterCount), learners: sorted(voterCount, learnerCount) };
 }
 
-/** The nodes that do not vote in at least one of the stages. */
+/** Returns the nodes that are non-voters in at least one stage. */
 export function notVoting(nodes: readonly string[], stages: readonly MemberNames[]): readonly string[] {
   return nodes.filter((node) => stages.some(({ voters }) => !voters.includes(node)));
 }

@@ -3,11 +3,11 @@ import type { Cluster } from '../cluster/cluster.ts';
 import type { Administration } from '../system/definition.ts';
 import type { StepKind } from '../system/observer.ts';
 
-/** A nemesis, the part of a test that injects faults, with its options and its schedule. */
+/** A nemesis (the part of a test that injects faults), configured with its options and schedule. */
 export interface Nemesis {
   readonly name: string;
   readonly schedule: Schedule;
-  /** Chooses the next fault. `first` is the node to hit first, by default one that has been hit least often. */
+  /** Chooses the next fault. `first` is the node to target first, and defaults to one of the nodes hit least often. */
   choose(cluster: Cluster, first?: string, round?: number): Promise<ChosenFault>;
 }
 
@@ -16,33 +16,36 @@ export interface ChosenFault {
   readonly fault: Fault;
 }
 
-/** The times at which a nemesis injects faults: repeatedly, or once at a given time. Each fault lasts `forMs`. */
+/** Determines when a nemesis injects faults: either repeatedly, or once at a fixed time. Each fault lasts `forMs`. */
 export type Schedule = Repetition | { readonly atMs: number; readonly forMs: number };
 
 /**
- * A schedule of repeated faults. They begin `everyMs` apart on average, but at random times, so that the faults of several nemeses coincide in
- * different ways.
+ * A schedule of recurring faults. Start times are randomized, averaging `everyMs` apart, so that faults from different nemeses overlap in different
+ * ways.
  */
 export interface Repetition {
   readonly everyMs: number;
   readonly forMs: number;
   /**
-   * The event at which each fault begins. Absent if faults begin at random times. `election`: a fault begins soon after the last one has ended, and
-   * ends once another node leads. Other values are steps of a node: a fault begins when a node takes this step, and hits that node first. With `at`,
-   * `everyMs` equals `forMs`, the usual duration of a fault.
+   * The event that triggers each fault. Absent if faults start at random times.
+   *
+   * With `election`, a fault starts shortly after the previous one ends, and lasts until another node becomes leader. Any other value names a step:
+   * the fault starts when a node takes that step, and targets that node first.
+   *
+   * When `at` is set, `everyMs` equals `forMs`, the usual fault duration.
    */
   readonly at?: 'election' | StepKind;
 }
 
 /**
- * The target of a fault as JSON, with concrete nodes. Together with the kind of nemesis it is enough to inject the same fault again.
- * `note` is shown in the report.
+ * A fault's target as JSON, resolved to concrete nodes. The target and the nemesis kind are enough to inject the same fault again. The `note` field
+ * is shown in the report.
  */
 export type FaultTarget = Readonly<Record<string, unknown>>;
 
 /**
- * Chooses the target of the next fault. `first` is the node to hit first, if it is already known. `round` is the number of the fault, from 1; several
- * targets may be chosen for the same fault.
+ * Chooses the next fault's target. `first` is the node to target first, if already known. `round` is the fault's one-based number. The function may
+ * be called more than once for the same fault.
  */
 export type ChooseTarget = (cluster: Cluster, first?: string, round?: number) => Promise<FaultTarget>;
 
@@ -52,22 +55,22 @@ export interface Fault {
   readonly description: string;
   /** Whether a majority of the nodes can still communicate and work, so that some node must be able to serve clients. */
   readonly leavesQuorum: boolean;
-  /** The nodes that cannot work because of the fault, or that it cuts off from the largest group. */
+  /** The nodes that the fault disables or cuts off from the largest group. */
   readonly hit: readonly string[];
-  /** The only node that can communicate with all others. Absent if the others can all communicate with each other. */
+  /** The only node that can communicate with all the others. Absent if the other nodes can all communicate directly. */
   readonly hub?: string;
-  /** Starts the fault. `fault` is the name by which the cluster identifies it. */
+  /** Starts the fault. `fault` is the name that the cluster uses to identify it. */
   inject(fault: string): Promise<Evidence>;
   heal(fault: string): Promise<Evidence>;
 }
 
-/** Observations that show whether a fault really had an effect. */
+/** Observations that show whether a fault actually had an effect. */
 export interface Evidence {
   readonly evidence: readonly string[];
   readonly effective: boolean;
-  /** True if `heal` has failed, so that the fault continues. Absent otherwise. */
+  /** True if `heal` failed and the fault is still active. Absent otherwise. */
   readonly stillInForce?: true;
-  /** The observations as JSON, for programs that read the history of the run. */
+  /** The observations as JSON, for programs that read the run's history. */
   readonly observed: Readonly<Record<string, unknown>>;
 }
 
@@ -75,37 +78,36 @@ export interface Evidence {
 export interface NemesisKind {
   readonly name: string;
   readonly summary: string;
-  /** The options of the nemesis, each with a description. On the command line they follow its name, separated by colons. */
+  /** The nemesis's options, each with a description. On the command line, options follow the nemesis name, separated by colons. */
   readonly options: Readonly<Record<string, string>>;
   /** Whether the nemesis needs more than one node. */
   readonly needsSeveralNodes?: true;
-  /** Reads the options, and returns how targets are chosen. Throws a UsageError for an invalid value. */
+  /** Parses the options and returns a function that chooses targets. Throws a UsageError for an invalid value. */
   create(options: NemesisOptions, context: NemesisContext): ChooseTarget;
-  /** The target of a single fault that is in force from the start of the run on. Null if these options ask for other faults. */
+  /** Returns the target of a single fault that is active from the start of the run, or null if the options do not request such a fault. */
   fromStart?(options: NemesisOptions, nodes: readonly string[]): FaultTarget | null;
-  /** The function of the tested system's `administration` that this nemesis calls, such as `changeMembers`. */
+  /** The `administration` function that this nemesis calls on the system under test, such as `changeMembers`. */
   readonly takes?: keyof Administration;
-  /** Whether it needs the ports `disks` or `power`. In Docker the nodes are then started by a launcher. */
+  /** Whether the nemesis needs the `disks` or `power` port. If so, nodes in Docker are started through a launcher. */
   readonly hurtsDisks?: true;
   /** Whether the backend supports this nemesis with these options. Absent if every backend does. */
   isInjectable?(cluster: Cluster, options: NemesisOptions): boolean;
   /**
-   * Creates a fault that hits the given target. The target may come from the history of another run. Throws a UsageError if it does not fit this
-   * cluster.
+   * Creates a fault for the given target, which may come from another run's history. Throws a UsageError if the target does not match this cluster.
    */
   aim(target: FaultTarget, cluster: Cluster): Fault;
-  /** Random options for a run in a swarm. Absent if swarms do not use this nemesis. */
+  /** Returns random options for a swarm run. Absent if swarms do not use this nemesis. */
   draw?(random: Random, nodeCount: number): Readonly<Record<string, string>>;
-  /** The options with which the nemesis hits the leader. Absent if it cannot aim at the leader. */
+  /** The options that make the nemesis target the leader. Absent if it cannot target the leader. */
   readonly atLeader?: Readonly<Record<string, string>>;
 }
 
 export interface NemesisContext {
   readonly random: Random;
   readonly nodes: readonly string[];
-  /** The nodes, grouped by the machine on which they run. By default all run on one machine. */
+  /** The nodes, grouped by the machine they run on. By default, all nodes share one machine. */
   readonly hosts?: readonly (readonly string[])[];
 }
 
-/** The options that the user has given to a nemesis, by name. Unknown names have already been refused. */
+/** The options that the user passed to a nemesis, keyed by name. Unknown names have already been rejected. */
 export type NemesisOptions = ReadonlyMap<string, string>;

@@ -12,18 +12,18 @@ type Trouble = (typeof troubles)[number];
 
 const echoCount = 40;
 /**
- * The number of affected messages, in the network's counters, from which a fault counts as effective although the test messages show no effect. For
- * the fault `answers`, one lost answer is enough, because it breaks a connection.
+ * The minimum number of affected messages that the network counters must show for a fault to count as effective when the test messages show no
+ * effect. For the `answers` fault, one lost response is enough, because it breaks a connection.
  */
 const fewestAffected = (fault: Trouble): number => (fault === 'answers' ? 1 : 10);
 
 /**
- * Degrades all links to and from some nodes without cutting them. `answers` breaks connections when an answer is due, so that a client cannot know
- * whether its request took effect.
+ * The nemesis that degrades all links to and from some nodes without cutting them. The `answers` fault breaks a connection when a response is due, so
+ * the client cannot tell whether its request took effect.
  *
- * The evidence comes from test messages, echoed before and during the fault. They show an effect if messages are now lost, repeated or
- * reordered and were not before, or if the median round trip is more than 1.5 times as long. Otherwise, because the fault is small or no
- * link could be tested, the network's counters decide, and the evidence says so.
+ * Evidence comes from test messages echoed before and during the fault. They show an effect if loss, duplication or reordering appears only during
+ * the fault, or if the median round-trip time grows by a factor of more than 1.5. If they show no effect, because the fault is mild or no link could
+ * be tested, the network counters decide instead, and the evidence says so.
  */
 export const network: NemesisKind = {
   name: 'network',
@@ -87,9 +87,9 @@ function faultOf(target: Impairment, cluster: Cluster): Fault {
   let seen = false;
   return {
     description: `${fault} on all links of ${nodes.join(' ')}`,
-    // The other nodes keep good links to each other, so they can make progress if they are a majority.
+    // The links between the other nodes stay healthy, so those nodes can make progress if they form a majority.
     leavesQuorum: leavesQuorum(cluster, nodes),
-    // A node works no better than the connections to its dependencies.
+    // Nodes rely on the links to their dependencies, so degrading a dependency's links affects every node.
     hit: nodes.every((node) => servingNodes(cluster).includes(node)) ? nodes : cluster.nodes,
     inject: async (name) => {
       const open = await cluster.partitions.probe();
@@ -98,7 +98,7 @@ function faultOf(target: Impairment, cluster: Cluster): Fault {
       await faults.degrade(name, links, conditionOf(target));
       const under = await echoed(faults, probed, bytes);
       seen = isSeen(fault, before, under);
-      // The network's counters are read after the test messages were sent, so that only the nodes' own messages count.
+      // Read the network counters after sending the test messages, so that only the nodes' own messages are counted.
       for (const link of links) counted.set(link, await faults.traffic(link));
       const evidence = [inWords('before it', probed, before), inWords('under it', probed, under)];
       return { evidence, effective: seen, observed: { before, under } };
@@ -120,13 +120,13 @@ function faultOf(target: Impairment, cluster: Cluster): Fault {
 }
 
 /**
- * The size of each test message in bytes. For the fault `bandwidth`, the messages are large enough to need about three times the allowed bandwidth.
+ * Returns the size of each test message, in bytes. For the `bandwidth` fault, the messages are sized to need about three times the bandwidth limit.
  */
 function echoBytes({ fault, kilobytes }: Impairment): number {
   return fault === 'bandwidth' ? Math.min(60_000, Math.max(64, Math.ceil(kilobytes * 15))) : 64;
 }
 
-/** Whether the test messages show the effect of the fault: a problem that they did not have before. */
+/** Whether the test messages show a problem during the fault that was absent before it. */
 function isSeen(fault: Trouble, before: Echoes | null, under: Echoes | null): boolean {
   if (before === null || under === null || before.sent === 0 || under.sent === 0) return false;
   const slower = before.medianMs !== null && under.medianMs !== null && under.medianMs > 1.5 * before.medianMs;
@@ -143,7 +143,7 @@ function isSeen(fault: Trouble, before: Echoes | null, under: Echoes | null): bo
     case 'bandwidth':
       return slower || lost;
     case 'answers':
-      // Test messages cannot show this fault. It breaks connections, and they open none.
+      // This fault breaks connections, and test messages do not use connections, so they cannot detect it.
       return false;
   }
 }
@@ -173,13 +173,13 @@ async function echoed(faults: NetworkFaults, link: Link | undefined, messageByte
   return link === undefined ? null : faults.echo(link, echoCount, messageBytes);
 }
 
-/** Counts the messages that the fault has affected since the network's counters `before` were read. */
+/** Counts the messages affected by the fault since the `before` counters were read. */
 async function countedSince(faults: NetworkFaults, fault: Trouble, before: ReadonlyMap<Link, LinkTraffic>) {
   let all = 0;
   let affected = 0;
   for (const [link, then] of before) {
     const now = await faults.traffic(link);
-    // Delay and limited bandwidth affect every transmission, including repeated ones. Loss, duplication and reordering affect whole messages.
+    // Delays and bandwidth limits affect every transmission, including retransmissions. Loss, duplication and reordering affect whole messages.
     all += fault === 'delay' || fault === 'bandwidth' ? now.sent - then.sent : now.messages - then.messages;
     affected += affectedBy(fault, now) - affectedBy(fault, then);
   }

@@ -4,18 +4,21 @@ import { choiceNamed } from './choices.ts';
 import type { Evidence, Fault, FaultTarget } from './nemesis.ts';
 import { leavesQuorum } from './targets.ts';
 
-/** The signals that end a node: `kill` at once, and `term` in good order. */
+/** The signals that stop a node: `kill` stops it immediately, and `term` shuts it down gracefully. */
 export const signals = ['kill', 'term'] as const;
 
-/** Returns the function that ends a node with the signal in a recorded target. Targets from earlier versions name no signal, and SIGKILL is used. */
+/**
+ * Returns a function that stops a node with the signal named in a recorded target. Targets recorded by earlier versions have no signal and default to
+ * SIGKILL.
+ */
 export function endingBy({ signal = 'kill' }: FaultTarget, cluster: Cluster): (node: string) => Promise<void> {
   const isKilled = choiceNamed(signal, signals, 'signal') === 'kill';
   return (node) => (isKilled ? cluster.kill(node) : cluster.terminate(node));
 }
 
 /**
- * The fault of the nemeses `kill` and `power`: kills nodes by calling `end` for each, and restarts them when the fault ends. After the restart,
- * `aftermath` returns further evidence, one sentence per observation.
+ * Creates the fault used by the `kill` and `power` nemeses. It kills each node by calling `end`, and restarts the nodes when the fault ends. After
+ * the restart, `aftermath` returns additional evidence, one sentence per observation.
  */
 export function outage(
   nodes: readonly string[],
@@ -41,7 +44,7 @@ export function outage(
   };
 }
 
-/** Kills the nodes. `dead` lists those that this fault really killed; others may have been dead already because of another fault. */
+/** Kills the nodes. `dead` lists the nodes that this fault actually killed. The rest may already have been killed by another fault. */
 async function inject(
   cluster: Cluster,
   nodes: readonly string[],
@@ -50,7 +53,7 @@ async function inject(
 ): Promise<{ readonly evidence: Evidence; readonly dead: readonly string[] }> {
   await Promise.all(
     nodes.map(async (node) => {
-      // `observe` reads the node's state before the node is killed. The kill does not wait for the result.
+      // Start reading the node's state before killing it, but do not delay the kill by waiting for the result.
       const seen = cluster.observe(node);
       await end(node);
       before.set(node, await seen);

@@ -1,12 +1,13 @@
 import type { Link } from '../cluster/cluster.ts';
 
 /**
- * The shapes of network partitions, named as in Jepsen where it has them. A partition consists of a shape and groups of nodes.
+ * The network partition shapes, using Jepsen's names where they exist. A partition consists of a shape and groups of nodes.
+ *
  * - `halves`, `isolate-one`, `isolate-leader`: the groups cannot communicate in either direction.
  * - `one-way`: the first group cannot send to the second, but the second can send to the first.
- * - `bridge`: the first and the last group cannot communicate, but both can reach the single node between them.
+ * - `bridge`: the first and last groups cannot communicate, but both can reach the single node between them.
  * - `hosts`: the machines cannot communicate with each other.
- * - `ring`: each node only reaches its neighbours in a ring, just enough for a majority. Every node sees another majority.
+ * - `ring`: each node reaches only its nearest neighbors in a ring, just enough to form a majority. Every node sees a different majority.
  */
 export const shapes = ['halves', 'isolate-one', 'isolate-leader', 'one-way', 'bridge', 'ring', 'hosts'] as const;
 export type PartitionShape = (typeof shapes)[number];
@@ -66,9 +67,9 @@ export function describe(shape: PartitionShape, groups: Groups): string {
 
 /** The nodes that a partition cuts off, and the node through which the others communicate. */
 export interface Cutting {
-  /** The nodes whose link to the best connected node is cut in at least one direction. They may be without a leader. */
+  /** The nodes whose link to the best-connected node is cut in at least one direction. These nodes may have no leader. */
   readonly off: readonly string[];
-  /** The best connected node, if the nodes that are not cut off can only communicate through it. Null if they can all communicate directly. */
+  /** The best-connected node, if the nodes that are not cut off can communicate only through it. Null if they can all communicate directly. */
   readonly hub: string | null;
 }
 
@@ -86,7 +87,9 @@ function links(group: readonly string[], others: readonly string[]): Link[] {
   return group.flatMap((from) => others.map((to) => ({ from, to })));
 }
 
-/** The links that the partition `ring` cuts: those between distant nodes. Each node keeps just enough neighbours for a majority. */
+/**
+ * Returns the links that a `ring` partition cuts, which are those between distant nodes. Each node keeps just enough neighbors to form a majority.
+ */
 function ringLinks(ring: readonly string[]): Link[] {
   const reach = Math.ceil(Math.floor(ring.length / 2) / 2);
   return ring.flatMap((from, at) =>

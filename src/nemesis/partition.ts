@@ -15,7 +15,7 @@ import {
 } from './partition-shapes.ts';
 import { Aiming, isNodes, leavesQuorum, namedNodes, notOfThisCluster, withFirst } from './targets.ts';
 
-/** The nemesis that cuts links, so that some nodes cannot communicate with others. */
+/** The nemesis that cuts links so that some nodes cannot communicate with others. */
 export const partition: NemesisKind = {
   name: 'partition',
   summary: 'drops all packets on some links between nodes, in one or both directions',
@@ -26,7 +26,7 @@ export const partition: NemesisKind = {
   create: (options, context) => {
     const named = sideOf(options, context);
     const aiming = new Aiming(shapesOf(options, context), 'isolate-leader', context.random);
-    // The shape `hosts`, a partition between machines, comes first, because no other nemesis affects the network between machines.
+    // Start with the `hosts` shape (a partition between machines), because no other nemesis affects the network between machines.
     aiming.advance('hosts');
     return async (cluster, first) => {
       if (named !== undefined) return { shape: named.shape, groups: split(cluster.nodes, named.nodes) };
@@ -48,7 +48,7 @@ export const partition: NemesisKind = {
   draw: (random, nodeCount) => (random.integer(1, 2) === 1 ? {} : { shape: random.pick(feasibleShapes(nodeCount, 1)) }),
 };
 
-/** The nodes named by the option `nodes`, which become one side of the partition. Undefined without that option. */
+/** Returns the nodes named by the `nodes` option, which form one side of the partition. Returns undefined if the option is unset. */
 function sideOf(options: NemesisOptions, context: NemesisContext) {
   const nodes = namedNodes(options, 'partition', context);
   if (nodes === undefined) return undefined;
@@ -139,7 +139,7 @@ function faultOf(shape: PartitionShape, groups: readonly (readonly string[])[], 
     },
     heal: async (fault) => {
       const evidence = await heal(cluster, fault, links);
-      // The fault is not effective if a link was still open at its start. The report would describe the wrong partition then.
+      // The fault does not count as effective if a link was still open when it started, because the report would describe the wrong partition.
       return { ...evidence, effective: evidence.effective && !leaked };
     },
   };
@@ -175,8 +175,8 @@ async function heal(cluster: Cluster, fault: string, links: readonly Link[]): Pr
 }
 
 /**
- * Returns the links that are still closed after healing. Closed links are tested up to three times, because a test packet may be lost just when a
- * link opens.
+ * Returns the links that are still closed after healing. Closed links are probed up to three times, because a probe may be lost just as a link
+ * reopens.
  */
 async function probeUntilOpen(cluster: Cluster, links: readonly Link[]): Promise<readonly Link[]> {
   for (let attempt = 1; ; attempt++) {

@@ -42,14 +42,14 @@ function faultOf(nodes: readonly string[], method: PauseMethod, cluster: Cluster
 }
 
 interface Seen extends Pick<NodeObservation, 'state' | 'detail'> {
-  /** Whether the node answers a status request. Null if it takes none. */
+  /** Whether the node responds to a status request. Null if it does not support status requests. */
   readonly answers: boolean | null;
 }
 
 async function inject(cluster: Cluster, nodes: readonly string[], method: PauseMethod): Promise<Evidence> {
   await Promise.all(nodes.map((node) => cluster.pause(node, method)));
   const seen = await seeAll(cluster, nodes);
-  // The pause is effective if at least one node is paused and none answers. The others may be dead because of another fault.
+  // The pause is effective if at least one node is paused and none responds. The other nodes may have been killed by another fault.
   const observed = Object.values(seen);
   const still = observed.some(({ state }) => state === 'paused') && observed.every(({ answers }) => answers !== true);
   return { evidence: sentences(seen), effective: still, observed: seen };

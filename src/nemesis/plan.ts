@@ -4,20 +4,20 @@ import type { Operation } from '../history/operation.ts';
 import { type FaultPorts, inflict, leaderTimeoutMs, type NamedFault, type RunningNemesis, whoLeads } from './rounds.ts';
 import { kindNamed } from './spec.ts';
 
-/** A fault that a new run repeats at the same time as in an earlier run. */
+/** A fault from an earlier run, to be replayed at the same point in a new run. */
 export interface PlannedFault extends NamedFault {
-  /** The times at which injecting and healing the fault began, in nanoseconds since the start of the run. */
+  /** The start times of the fault's injection and healing, in nanoseconds since the start of the run. */
   readonly startNs: number;
   readonly stopNs: number;
 }
 
-/** Injects each fault of a plan at its time. `originNs` is the start of the run on the cluster's clock. */
+/** Injects each fault in a plan at its scheduled time. `originNs` is the run's start time on the cluster's clock. */
 export function plannedFaults(plan: readonly PlannedFault[], ports: FaultPorts, originNs: number): RunningNemesis {
   const { clock } = ports.cluster;
   const sleeper = cancellableSleep(clock);
   const until = (momentNs: number): Promise<void> => sleeper.sleep(delayMsOf(originNs + momentNs - clock.nowNs()));
   const one = async (planned: PlannedFault): Promise<void> => {
-    // If the nodes must be asked who leads, the question begins early enough to be answered before the fault.
+    // If finding the leader requires querying the nodes, start the query early enough for it to finish before the fault is due.
     if (ports.cluster.seesLeader === null) await until(planned.startNs - leaderTimeoutMs * 1e6);
     else await until(planned.startNs);
     const known = await whoLeads(ports);
@@ -32,7 +32,9 @@ export function plannedFaults(plan: readonly PlannedFault[], ports: FaultPorts, 
   return { run, stop: () => sleeper.cancel() };
 }
 
-/** Reads the faults from the history of a run. A fault without an end lasts until the end of the run. Throws a UsageError if details are missing. */
+/**
+ * Extracts the faults from a run's history. A fault with no recorded end lasts until the end of the run. Throws a UsageError if details are missing.
+ */
 export function planOf(history: readonly Operation[]): readonly PlannedFault[] {
   const ofNemesis = history.filter(({ process, type }) => process === 'nemesis' && type === 'invoke');
   const endNs = history.at(-1)?.time ?? 0;

@@ -5,7 +5,7 @@ import { numberIn } from './numbers.ts';
 import { outage } from './outage.ts';
 import { drawTarget, nodesOf, nodeTargets, targetOption } from './targets.ts';
 
-/** The nemesis that cuts the power of nodes. Like `kill`, but writes that were not synced are lost or torn. */
+/** The nemesis that cuts power to nodes. Like `kill`, except that unsynced writes are lost or torn. */
 export const power: NemesisKind = {
   name: 'power',
   summary: 'cuts the power of nodes, so that unsynced writes are lost or torn, and restarts them afterwards',
@@ -30,10 +30,13 @@ export const power: NemesisKind = {
   draw: drawTarget,
 };
 
-/** The time that a node gets for the call before which its power is cut, in milliseconds. */
+/** How long to wait for a node to reach the disk call that triggers the power cut, in milliseconds. */
 const callWithinMs = 3000;
 
-/** Cuts the power of all nodes at once. With `call`, that is the moment at which the first of them makes this call to its disk. */
+/**
+ * Creates a fault that cuts power to all of `nodes` simultaneously. If `call` is set, the cut happens just before the first listed node makes its
+ * `call`-th disk call.
+ */
 function faultOf(nodes: readonly string[], call: number | null, cluster: Cluster): Fault {
   const faults = present(cluster.power, 'only what can be injected is aimed');
   const [first] = nodes;

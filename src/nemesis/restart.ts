@@ -9,7 +9,10 @@ import { nodesOf } from './targets.ts';
 
 const addressChoices = ['new', 'same'] as const;
 
-/** The nemesis that restarts all nodes one after the other, as for a new configuration. In a simulation, the nodes may return at new addresses. */
+/**
+ * The nemesis that performs a rolling restart of all nodes, as if to roll out a new configuration. In a simulation, the nodes may come back at new
+ * addresses.
+ */
 export const restart: NemesisKind = {
   name: 'restart',
   summary:

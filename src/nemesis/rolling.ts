@@ -8,12 +8,12 @@ import type { Fault } from './nemesis.ts';
 const questionTimeoutMs = 1000;
 const pauseMs = 200;
 /**
- * The maximum time that a restarted node gets to serve clients again, in milliseconds. After that, the next node is restarted anyway, as an impatient
+ * How long to wait for a restarted node to serve clients again, in milliseconds. After that, the next node is restarted anyway, as an impatient
  * operator would do.
  */
 const patienceMs = 15_000;
 
-/** All nodes with clients in random order, but the leader last, which is how operators restart a cluster. */
+/** Returns all client-serving nodes in random order with the leader last, which is the order operators use to restart a cluster. */
 export async function leaderLast(cluster: Cluster, random: Random): Promise<readonly string[]> {
   const shuffled = random.shuffle(servingNodes(cluster));
   const leader = await findLeader(cluster, questionTimeoutMs);
@@ -21,8 +21,8 @@ export async function leaderLast(cluster: Cluster, random: Random): Promise<read
 }
 
 /**
- * The fault that restarts nodes one after the other. Before each restart, it waits until the node before serves clients again. `restart` restarts a
- * node, and returns a remark for the evidence.
+ * Creates a fault that restarts nodes one at a time. Before each restart, it waits for the previous node to serve clients again. `restart` restarts
+ * one node and returns a note for the evidence.
  */
 export function rolling(
   cluster: Cluster,
@@ -32,7 +32,7 @@ export function rolling(
 ): Fault {
   return {
     description,
-    // The fault leaves a majority, because only one node at a time is down.
+    // The fault preserves a majority, because only one node is down at a time.
     leavesQuorum: true,
     hit: [],
     inject: async () => {
@@ -77,7 +77,7 @@ async function isServing(cluster: Cluster, node: string): Promise<boolean> {
   return system.status === undefined || isLed(cluster, node);
 }
 
-/** Whether the node leads or follows a leader. Also true if the leader reports that the node is not a member. */
+/** Whether the node is the leader or follows one. Also true if the leader reports that the node is not a member. */
 async function isLed(cluster: Cluster, node: string): Promise<boolean> {
   const leader = await leaderStatus(cluster, questionTimeoutMs);
   if (leader === null) return false;

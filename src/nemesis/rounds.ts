@@ -7,32 +7,32 @@ import type { StepKind } from '../system/observer.ts';
 import type { ChosenFault, Fault, FaultTarget, Nemesis, Repetition, Schedule } from './nemesis.ts';
 import { untilStep } from './steps.ts';
 
-/** The cluster that the faults hit, and the function that records them. */
+/** The cluster to inject faults into, and the function that records those faults. */
 export interface FaultPorts {
   readonly cluster: Cluster;
   readonly record: (operation: Pick<Operation, 'type' | 'f' | 'value'>) => void;
-  /** The test of the first failover. Undefined if the run has no such test. */
+  /** The test of the run's first failover, or undefined if the run has no such test. */
   readonly trial?: FailoverTrial | undefined;
 }
 
 /**
- * Tests one failover completely: the first fault of a run lasts until clients are served again, and no other fault begins before that.
- * Otherwise a slow failover looks the same as one that never happens.
+ * Tests one failover from start to finish. The run's first fault lasts until clients are served again, and no other fault starts until then.
+ * Otherwise, a slow failover would be indistinguishable from one that never happens.
  */
 export interface FailoverTrial {
-  /** The maximum duration of the first fault in milliseconds, if clients are still not served. */
+  /** The maximum time to keep the first fault active while waiting for clients to be served, in milliseconds. */
   readonly patienceMs: number;
-  /** Whether the nodes that were not hit by the fault serve their clients. `sinceNs` is the time when the fault started. */
+  /** Whether the nodes unaffected by the fault are serving their clients. `sinceNs` is the fault's start time. */
   isServed(sinceNs: number, hit: readonly string[]): boolean;
   /** Whether the failover test is finished. Also true if the first fault left no majority. */
   isOver: boolean;
 }
 
-/** A nemesis at work. It runs until all its faults are over or it is stopped. */
+/** An active nemesis. It runs until all its faults have ended or it is stopped. */
 export interface RunningNemesis {
   /** Resolves when all faults are healed. Rejects if injecting or healing failed. */
   run(): Promise<void>;
-  /** Ends the current faults, and starts no new ones. */
+  /** Ends the current faults and prevents new ones from starting. */
   stop(): void;
 }
 
@@ -40,14 +40,16 @@ export interface RunningNemesis {
 export interface WorkingTime {
   readonly beginNs: number;
   readonly endNs: number;
-  /** Whether the first fault of this nemesis is the first one of the run. That fault comes early and alone, and leaves a majority if possible. */
+  /** Whether this nemesis injects the run's first fault. That fault starts early, overlaps no other fault, and preserves a majority if possible. */
   readonly opens: boolean;
 }
 
 /**
- * Computes the period in which each nemesis of a run may inject faults. The first fault of the first nemesis comes early and alone, and leaves a
- * majority if possible. So each run has at least one fault after which the cluster must recover. The other nemeses begin afterwards, unless the run
- * is too short. A fault with a fixed time (`at`) keeps it.
+ * Computes the period in which each nemesis in a run may inject faults.
+ *
+ * The first nemesis's first fault starts early, overlaps no other fault, and preserves a majority if possible. This gives every run at least one
+ * fault from which the cluster must recover. The other nemeses start afterwards, unless the run is too short. Faults with a fixed time (`at`) are not
+ * rescheduled.
  */
 export function workingTimes(
   schedules: readonly Schedule[],
@@ -69,20 +71,19 @@ export function workingTimes(
 const lookForElectionMs = 2;
 
 /**
- * Draws the delay between a step of a node and the fault that follows it, in milliseconds. Most delays are much shorter than the maximum, `mostMs`,
- * because faults at independent times rarely hit the moments after a step. For example, shortly after an election, not all nodes have the new
- * leader's first entry.
+ * Returns a random delay between a node's step and the fault that it triggers, in milliseconds. Most delays are far below the maximum, `mostMs`,
+ * because independently timed faults rarely land right after a step. Just after an election, for example, some nodes do not yet have the new leader's
+ * first entry.
  */
 function momentMs(random: Random, mostMs: number): number {
   return mostMs * random.fraction() * random.fraction() * random.fraction();
 }
 
 const mostAfterElectionMs = 100;
-/** The maximum delay between a step of a node and the fault that follows it, in milliseconds. A disk needs about this time for a few writes. */
+/** The maximum delay between a node's step and the fault that it triggers, in milliseconds. This is roughly how long a few disk writes take. */
 const mostAfterStepMs = 20;
 /**
- * The time for which the first fault waits for a step of a node, in milliseconds. Then it begins without one, because some steps only happen after a
- * fault.
+ * How long the first fault waits for its triggering step, in milliseconds. After that it starts anyway, because some steps occur only after a fault.
  */
 const firstStepMs = 1000;
 
@@ -91,8 +92,8 @@ function shortestGapMs({ everyMs, forMs }: Repetition): number {
 }
 
 /**
- * Runs one nemesis: a single fault at its fixed time, or faults with healthy gaps between them. No fault begins that could not last its
- * full time before the end of the run. `name` must be unique in the run; the faults are called `name-1`, `name-2` and so on.
+ * Runs one nemesis, injecting either a single fault at a fixed time or repeated faults with healthy gaps between them. A fault starts only if its
+ * full duration fits before the end of the run. `name` must be unique within the run, and the faults are named `name-1`, `name-2` and so on.
  */
 export function nemesisRounds(
   name: string,
@@ -104,11 +105,11 @@ export function nemesisRounds(
   const { clock } = cluster;
   const { schedule } = nemesis;
   const sleeper = cancellableSleep(clock);
-  /** The last wait for a step of a node, which `stop` cancels. Null before the first wait. */
+  /** The most recent wait for a triggering step, kept so that `stop` can cancel it. Null before the first wait. */
   let waiting: CancellableSleep | null = null;
   /**
-   * Waits until a fault that hits the leader may end: after its full duration, and after up to twice as long if no other node leads by then. If the
-   * old leader returned before it was replaced, the failover would not be tested.
+   * Waits until a fault that hit the leader may end. The fault lasts its full duration, or up to twice that if no new leader has been elected by
+   * then. If the old leader came back before being replaced, the failover would go untested.
    */
   const untilReplaced = async (leader: string): Promise<void> => {
     const overNs = clock.nowNs() + schedule.forMs * 1e6;
@@ -151,12 +152,12 @@ export function nemesisRounds(
     if (isOpening && trial !== undefined) trial.isOver = true;
   };
   const latestMs = ({ forMs }: Repetition): number => (endNs - clock.nowNs()) / 1e6 - forMs;
-  /** Waits for the next step at which a fault should begin. Resolves to the node that takes the step, or to null if none does in time. */
+  /** Waits for the next step that should trigger a fault. Resolves to the node that took the step, or to null on timeout. */
   const nextStep = async (kind: StepKind, withinMs: number): Promise<string | null> => {
     if (sleeper.isCancelled) return null;
     waiting = cancellableSleep(clock);
-    // A catch-up consists of three steps: the leader sends a snapshot, and the follower gets it and then goes on from it. A random number of these
-    // steps is skipped, so that faults hit each of them.
+    // A catch-up has three steps: the leader sends a snapshot, the follower receives it, and the follower resumes from it. Skip a random number of
+    // steps so that faults land on each of the three.
     const passed = kind === 'catch-up' ? random.integer(0, 2) : 0;
     const node = await untilStep(cluster, kind, waiting, Math.max(0, withinMs), passed);
     await sleeper.sleep(momentMs(random, mostAfterStepMs));
@@ -197,7 +198,7 @@ export function nemesisRounds(
   return { run, stop };
 }
 
-/** The maximum number of random faults that a nemesis tries in order to find one that leaves a majority of the nodes working. */
+/** The maximum number of random faults that a nemesis tries when looking for one that leaves a working majority. */
 const mostChoices = 10;
 
 async function chooseMild(
@@ -212,12 +213,12 @@ async function chooseMild(
   }
 }
 
-/** The node that led when a fault began. Null if there was none, and absent if nobody has asked. */
+/** The leader at the time a fault started. Null if there was no leader, and absent if the leader was not queried. */
 interface KnownLeader {
   readonly leader?: string | null;
 }
 
-/** Time limit for asking the nodes who leads. */
+/** The timeout for querying the nodes for the current leader. */
 export const leaderTimeoutMs = 300;
 
 export async function whoLeads({ cluster }: FaultPorts): Promise<KnownLeader> {
@@ -233,11 +234,11 @@ export interface NamedFault {
 }
 
 /**
- * Injects one fault, waits for `untilOver`, and heals the fault. If the fault hits the leader and the other nodes can elect a new one, `untilOver`
- * gets the name of the leader.
+ * Injects one fault, waits for `untilOver`, and heals the fault. If the fault hits the leader and the other nodes can elect a new one, the leader's
+ * name is passed to `untilOver`.
  *
- * The history gets two pairs of operations, `start-NEMESIS` and `stop-NEMESIS`, with the same `fault` in their values. The recorded target is enough
- * to repeat the fault.
+ * Records two pairs of operations in the history, `start-NEMESIS` and `stop-NEMESIS`, whose values share the same `fault` field. The recorded target
+ * is enough to replay the fault.
  */
 export async function inflict(
   { cluster, record }: FaultPorts,

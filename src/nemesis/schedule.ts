@@ -13,16 +13,16 @@ export const scheduleOptions: Readonly<Record<string, string>> = {
 
 const defaultEveryMs = 10_000;
 
-/** The default for `every`. A run shorter than 10 seconds gets one short fault. */
+/** Returns the default value of the `every` option. A run shorter than 10 seconds gets one short fault. */
 export function defaultEvery(timeLimitMs: number): string {
   return String(Math.min(defaultEveryMs, timeLimitMs) / 1000);
 }
 
 const defaultForMs = 5000;
-/** The default duration of a fault that begins at a step of a node, in milliseconds. Most systems elect a new leader within this time. */
+/** The default duration of a fault triggered by a node's step, in milliseconds. Most systems elect a new leader within this time. */
 const defaultForAtStepsMs = 1000;
 
-/** Throws a UsageError if the run is too short for a fault of this schedule. */
+/** Throws a UsageError if the run is too short to fit a fault from this schedule. */
 export function requireTime(spec: string, schedule: Schedule, timeLimitMs: number): void {
   const { forMs } = schedule;
   const bad = (found: string, remedy: string) => new UsageError('bad-nemesis', `nemesis ${spec}: ${found}`, { remedy });
@@ -38,7 +38,7 @@ export function requireTime(spec: string, schedule: Schedule, timeLimitMs: numbe
   }
 }
 
-/** Parses the options `every`, `at` and `for`. Throws a UsageError if they leave no gap between faults. */
+/** Parses the `every`, `at` and `for` options. Throws a UsageError if they leave no gap between faults. */
 export function scheduleOf(options: NemesisOptions): Schedule {
   const durationMs = (option: string, otherwiseMs: number): number =>
     parseDurationMs(options.get(option) ?? String(otherwiseMs / 1000), `nemesis option ${option}`);

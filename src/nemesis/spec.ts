@@ -31,11 +31,11 @@ export const nemesisKinds: readonly NemesisKind[] = [
   restart,
 ];
 
-/** The nemeses written by the user, by the path of the module that defines each. */
+/** User-defined nemeses, keyed by the path of the defining module. */
 const ownKinds = new Map<string, NemesisKind>();
 
 /**
- * Registers a nemesis written by the user, so that the path `module` can be used like a name. Throws a UsageError if the nemesis has a name that is
+ * Registers a user-defined nemesis, so that its `module` path can be used as a nemesis name. Throws a UsageError if the nemesis's name is already
  * taken.
  */
 export function addNemesis<Seen>(module: string, definition: NemesisDefinition<Seen>): void {
@@ -49,24 +49,24 @@ export function addNemesis<Seen>(module: string, definition: NemesisDefinition<S
   ownKinds.set(module, kind);
 }
 
-/** Whether this is the path of a user's module and not the name of a built-in nemesis. */
+/** Whether `name` is the path of a user module rather than the name of a built-in nemesis. */
 export function isModule(name: string): boolean {
   return /[./\\]/.test(name);
 }
 
-/** Whether the nemesis is available. A stored run can be judged without its nemesis, but not replayed. */
+/** Whether the nemesis is available. A stored run can be checked without its nemesis, but it cannot be replayed. */
 export function isLoaded(name: string): boolean {
   return !isModule(name) || ownKinds.has(name);
 }
 
-/** Whether a cluster of this size has a target for the nemesis. A partition, for example, needs two nodes. */
+/** Whether a cluster of this size is large enough for the nemesis. A partition, for example, needs at least two nodes. */
 export function hasTargets(spec: string, nodeCount: number): boolean {
   return nodeCount > 1 || parseSpec(spec).kind.needsSeveralNodes !== true;
 }
 
 /**
- * Creates a nemesis from a description such as `partition:shape=halves:every=10:for=5`. Throws a UsageError if the description is wrong,
- * or if a run of `timeLimitMs` is too short for a fault.
+ * Creates a nemesis from a spec such as `partition:shape=halves:every=10:for=5`. Throws a UsageError if the spec is invalid or `timeLimitMs` is too
+ * short to fit a fault.
  */
 export function createNemesis(spec: string, context: NemesisContext, timeLimitMs = Number.POSITIVE_INFINITY): Nemesis {
   const { kind, options } = parseSpec(spec);
@@ -89,19 +89,22 @@ export function createNemesis(spec: string, context: NemesisContext, timeLimitMs
   return { name, schedule, choose };
 }
 
-/** The target of a fault that is in force from the start of the run on; null if the nemesis has no such fault. Throws a UsageError. */
+/**
+ * Returns the target of a fault that is active from the start of the run, or null if the nemesis has no such fault. Throws a UsageError if the spec
+ * is invalid.
+ */
 export function targetFromStart(spec: string, nodes: readonly string[]): FaultTarget | null {
   const { kind, options } = parseSpec(spec);
   return kind.fromStart?.(options, nodes) ?? null;
 }
 
-/** Whether the cluster supports this nemesis. Throws a UsageError if the description is wrong. */
+/** Whether the cluster supports this nemesis. Throws a UsageError if the spec is invalid. */
 export function isInjectable(spec: string, cluster: Cluster): boolean {
   const { kind, options } = parseSpec(spec);
   return kind.isInjectable?.(cluster, options) ?? true;
 }
 
-/** Whether this nemesis needs the ports `disks` or `power`. */
+/** Whether this nemesis needs the `disks` or `power` port. */
 export function hurtsDisks(spec: string): boolean {
   return kindNamed(spec.split(':')[0] ?? '').hurtsDisks === true;
 }
@@ -124,7 +127,7 @@ function parseSpec(spec: string): { readonly kind: NemesisKind; readonly options
   return { kind, options };
 }
 
-/** Finds a kind of nemesis. Throws a UsageError if there is none with this name. */
+/** Looks up a nemesis kind by name. Throws a UsageError if the name is unknown. */
 export function kindNamed(name: string): NemesisKind {
   const own = [...ownKinds.values()].find((candidate) => candidate.name === name);
   const kind = nemesisKinds.find((candidate) => candidate.name === name) ?? own ?? ownKinds.get(name);

@@ -8,8 +8,8 @@ const statusTimeoutMs = 300;
 const pauseMs = 10;
 
 /**
- * Waits until a node takes a step of this kind, for at most `withinMs`. If the nodes can be watched, the first `passed` steps are ignored. Resolves
- * to the node, or to null if there was no such step in time or `waiting` was cancelled. Always cancels `waiting` in the end.
+ * Waits up to `withinMs` for a node to take a step of the given kind. If the cluster reports steps directly, the first `passed` steps are skipped.
+ * Resolves to the node, or to null on timeout or if `waiting` is cancelled. Always cancels `waiting` before returning.
  */
 export async function untilStep(
   cluster: Cluster,
@@ -34,7 +34,7 @@ export async function untilStep(
   return node;
 }
 
-/** Notices the steps of nodes by reading their statuses again and again, so some milliseconds after each step. */
+/** Detects steps by polling the nodes' statuses, so each step is noticed a few milliseconds late. */
 async function lookForStep(
   cluster: Cluster,
   kind: StepKind,
@@ -55,7 +55,10 @@ async function lookForStep(
   }
 }
 
-/** For each kind of step, whether a node has taken such a step between two of its statuses. False if the system does not report enough to tell. */
+/**
+ * For each kind of step, a predicate that reports whether a node took that step between two status readings. It returns false if the system does not
+ * report enough information.
+ */
 const isBetween: Readonly<Record<StepKind, (before: NodeStatus, now: NodeStatus) => boolean>> = {
   candidacy: (before, now) => now.leader === null && before.leader !== null,
   snapshot: (before, now) => (now.snapshotIndex ?? 0) > (before.snapshotIndex ?? 0),

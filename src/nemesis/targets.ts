@@ -17,7 +17,7 @@ export const targetOption = {
   ...nodesOption,
 };
 
-/** The nodes in the option `nodes`. Undefined without that option. Throws a UsageError for unknown or repeated nodes. */
+/** Returns the nodes listed in the `nodes` option, or undefined if the option is unset. Throws a UsageError for unknown or duplicate nodes. */
 export function namedNodes(options: NemesisOptions, nemesis: string, { nodes }: Pick<NemesisContext, 'nodes'>) {
   const named = options.get('nodes')?.split('+');
   const unknown = named?.find((node, place) => !nodes.includes(node) || named.indexOf(node) !== place);
@@ -31,18 +31,18 @@ export function namedNodes(options: NemesisOptions, nemesis: string, { nodes }: 
   );
 }
 
-/** The targets that a nemesis uses in turn if the user has chosen none. `all` is missing, because it leaves no node that could serve clients. */
+/** The targets that a nemesis cycles through if the user specifies none. `all` is excluded because it leaves no node to serve clients. */
 const targetsInTurn = ['one', 'minority', 'majority', 'leader'] as const;
 
 /**
- * Draws the option `target` of a nemesis for a run with random options. Half of these runs have no such option, so that all usual targets are used in
- * turn. The others have a single target, which may be `all`.
+ * Chooses a nemesis's `target` option for a randomized run. Half of these runs omit the option, so the nemesis cycles through the default targets.
+ * The rest use a single target, which may be `all`.
  */
 export function drawTarget(random: Random): Readonly<Record<string, string>> {
   return random.integer(1, 2) === 1 ? {} : { target: random.pick(targets) };
 }
 
-/** The nodes that a target such as `minority` currently stands for. */
+/** The nodes that a target such as `minority` currently resolves to. */
 export interface ChosenNodes {
   readonly nodes: readonly string[];
   readonly note?: string;
@@ -52,14 +52,14 @@ const leaderTimeoutMs = 1000;
 const leaderPatienceMs = 3000;
 const noLeader = 'no node says that it leads';
 
-/** Chooses the nodes that a nemesis hits, so that its faults are spread over all nodes and the leader. */
+/** Chooses which nodes a nemesis targets, spreading its faults across all nodes, including the leader. */
 export class Aiming<Choice extends string> {
   readonly #rotation: Rotation<Choice>;
   readonly #atLeader: Choice;
   readonly #hits = new Map<string, number>();
   #sparesLeader = false;
 
-  /** `choices` are the possible targets or partition shapes. `atLeader` is the one that hits the leader. */
+  /** `choices` are the possible targets or partition shapes. `atLeader` is the choice that targets the leader. */
   constructor(choices: readonly Choice[], atLeader: Choice, random: Random) {
     this.#rotation = new Rotation(choices, random);
     this.#atLeader = atLeader;
@@ -74,25 +74,28 @@ export class Aiming<Choice extends string> {
     this.#rotation.advance(choice);
   }
 
-  /** Finds the current leader as the target of a fault. If there is none, returns the node `other`, and the next fault aims at the leader again. */
+  /**
+   * Finds the current leader so that a fault can target it. If there is no leader, returns `other` instead and makes the next fault try the leader
+   * again.
+   */
   async leaderOr(other: string, cluster: Cluster): Promise<{ readonly node: string; readonly note?: string }> {
     if (cluster.nodes.length === 1) return { node: other };
     const leader = await awaitLeader(cluster, leaderPatienceMs);
     if (leader !== null) return { node: leader };
-    // If the tested system defines no `status`, its leader is never known, so the report needs no note about a missing leader.
+    // If the system under test defines no `status`, its leader is never known, so there is no point in reporting a missing leader.
     if (cluster.system.status === undefined) return { node: other };
     this.#rotation.advance(this.#atLeader);
     return { node: other, note: noLeader };
   }
 
-  /** Sorts the nodes by how often they have been hit, least often first. */
+  /** Sorts the nodes by hit count, in ascending order. */
   leastHitFirst(nodes: readonly string[]): readonly string[] {
     return nodes.toSorted((one, other) => this.#hitsOf(one) - this.#hitsOf(other));
   }
 
   /**
-   * Moves the leader to the end of the list on every second call, so that it is not always hit. The list begins with the nodes that were hit least
-   * often. The new leader after a fault is one of them, so every fault that hits a majority would hit the leader otherwise.
+   * Moves the leader to the end of the list on every other call, so that it is sometimes spared. The list starts with the least-hit nodes, and a
+   * leader elected after a fault is one of those. Without this step, every fault that hits a majority would also hit the leader.
    */
   async leaderLast(nodes: readonly string[], cluster: Cluster): Promise<readonly string[]> {
     this.#sparesLeader = !this.#sparesLeader;
@@ -100,7 +103,7 @@ export class Aiming<Choice extends string> {
     return leader === null ? nodes : [...nodes.filter((node) => node !== leader), leader];
   }
 
-  /** Records that a fault hits these nodes, so that others come first the next time. */
+  /** Records that a fault hit these nodes, so that other nodes are preferred next time. */
   count(nodes: readonly string[]): void {
     for (const node of nodes) this.#hits.set(node, this.#hitsOf(node) + 1);
   }
@@ -110,14 +113,14 @@ export class Aiming<Choice extends string> {
   }
 }
 
-/** Chooses targets for a nemesis that hits single nodes, not links. */
+/** Chooses targets for a nemesis that affects nodes rather than links. */
 export class NodeTargets {
   readonly #aiming: Aiming<Target>;
   readonly #random: Random;
   readonly #nemesis: string;
   readonly #named: readonly string[] | undefined;
 
-  /** Reads the options `target` and `nodes`. `possible` lists the allowed values of `target`. Throws a UsageError. */
+  /** Parses the `target` and `nodes` options. `possible` lists the allowed values of `target`. Throws a UsageError if the options are invalid. */
   constructor(
     options: NemesisOptions,
     nemesis: string,
@@ -138,8 +141,8 @@ export class NodeTargets {
   }
 
   /**
-   * Chooses the nodes of the next fault. If `first` is given, that node is hit first. To save time, the method then does not check which other nodes
-   * are running.
+   * Chooses the nodes for the next fault. If `first` is given, that node is targeted first, and the check for which other nodes are running is
+   * skipped to save time.
    */
   async choose(cluster: Cluster, first?: string): Promise<ChosenNodes & { readonly target: Target | 'named' }> {
     if (this.#named !== undefined) return { target: 'named', nodes: this.#named };
@@ -171,13 +174,13 @@ export class NodeTargets {
   }
 }
 
-/** Chooses the nodes of a nemesis that has no other options. */
+/** Returns a target chooser for a nemesis whose only options are `target` and `nodes`. */
 export function nodeTargets(options: NemesisOptions, nemesis: string, context: NemesisContext): ChooseTarget {
   const targets = new NodeTargets(options, nemesis, context);
   return async (cluster, first) => ({ ...(await targets.choose(cluster, first)) });
 }
 
-/** Reads the nodes of a fault from its recorded target. Throws a UsageError if they do not belong to this cluster. */
+/** Extracts a fault's nodes from its recorded target. Throws a UsageError if they do not belong to this cluster. */
 export function nodesOf({ nodes }: FaultTarget, cluster: Cluster): readonly string[] {
   if (isNodes(nodes, cluster) && nodes.length > 0) return nodes;
   throw notOfThisCluster(nodes, cluster);
@@ -197,14 +200,14 @@ export function withFirst(first: string, nodes: readonly string[]): readonly str
   return [first, ...nodes.filter((node) => node !== first)];
 }
 
-/** Moves nodes that are paused or dead to the end of the list, because a fault would have no effect on them. */
+/** Moves paused and dead nodes to the end of the list, because a fault would have no effect on them. */
 async function runningFirst(cluster: Cluster, nodes: readonly string[]): Promise<readonly string[]> {
   const states = await Promise.all(nodes.map(async (node) => (await cluster.observe(node)).state));
   const running = nodes.filter((_, place) => states[place] === 'running');
   return [...running, ...nodes.filter((node) => !running.includes(node))];
 }
 
-/** Whether the nodes that are not in `hit` can make progress. They must be a majority, and no link that they need may be in `cut`. */
+/** Whether the nodes outside `hit` can make progress. They must form a majority, and `cut` must not contain any link they need. */
 export function leavesQuorum(cluster: Cluster, hit: readonly string[], cut: readonly Link[] = []): boolean {
   const serving = servingNodes(cluster);
   const left = serving.filter((node) => !hit.includes(node));

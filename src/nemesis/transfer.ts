@@ -11,7 +11,7 @@ const statusTimeoutMs = 500;
 const patienceMs = 2000;
 const pauseMs = 20;
 
-/** The nemesis that transfers the leadership from node to node. Nothing is broken, so clients may only notice a short delay. */
+/** The nemesis that transfers leadership from node to node. It breaks nothing, so clients should notice no more than a short delay. */
 export const transfer: NemesisKind = {
   name: 'transfer',
   summary: 'transfers the leadership to another random voter, several times in a row',
@@ -27,7 +27,7 @@ export const transfer: NemesisKind = {
 };
 
 /**
- * Chooses random nodes to transfer the leadership to, never the same one twice in a row. Only voters are chosen if the leader reports the members.
+ * Chooses random nodes to transfer leadership to, never the same node twice in a row. If the leader reports its membership, only voters are chosen.
  */
 async function chooseTransferees(hops: number, cluster: Cluster, random: Random): Promise<readonly string[]> {
   const leader = await leaderStatus(cluster, statusTimeoutMs);
@@ -56,7 +56,7 @@ function faultOf(transferees: readonly string[], cluster: Cluster): Fault {
         observed: { witnesses: seen.map(({ witness }) => witness) },
       };
     },
-    // `heal` only observes who leads. It does not transfer the leadership back.
+    // `heal` only records the current leader. It does not transfer leadership back.
     heal: async () => {
       const leader = await leaderStatus(cluster, statusTimeoutMs);
       const sentence =
@@ -68,7 +68,7 @@ function faultOf(transferees: readonly string[], cluster: Cluster): Fault {
 
 interface HandOver {
   readonly sentence: string;
-  /** A node that reports another node as the new leader, in a later term than before. Null if there is none. */
+  /** A node that confirms the new leader in a later term, or null if no node does. */
   readonly witness: string | null;
 }
 
@@ -97,7 +97,7 @@ function leadership(node: string, term: number): string {
   return term === 0 ? `${node} leads` : `${node} leads term ${term}`;
 }
 
-/** Waits until another node confirms that the leadership was transferred. Resolves to null if none does in time. */
+/** Waits for another node to confirm the leadership transfer. Resolves to null on timeout. */
 async function untilFollowed(cluster: Cluster, transferee: string, before: ReportedStatus, withinMs: number) {
   const others = servingNodes(cluster).filter((node) => node !== transferee);
   const isSince = ({ term }: ReportedStatus): boolean => term > before.term || term === 0;
@@ -106,7 +106,8 @@ async function untilFollowed(cluster: Cluster, transferee: string, before: Repor
     const known = statuses.filter((status) => status !== null);
     const witness = known.find((status) => status.leader === transferee && isSince(status));
     if (witness !== undefined) return witness;
-    // Some systems do not report which leader a node follows. Then the old leader must report that it no longer leads, and the new one that it does.
+    // Some systems do not report which leader a node follows. In that case, the old leader must report that it has stepped down, and the new leader
+    // must report that it has taken over.
     const former = known.find(({ node, leads, leader }) => node === before.node && !leads && leader === undefined);
     if (former !== undefined && (await nodeStatus(cluster, transferee, statusTimeoutMs))?.leads) return former;
     return null;

@@ -2,7 +2,7 @@ import type { NemesisKind } from './nemesis.ts';
 import { leaderLast, rolling } from './rolling.ts';
 import { nodesOf } from './targets.ts';
 
-/** The nemesis that restarts all nodes one after the other with another image, the leader last. */
+/** The nemesis that restarts all nodes with a different image, one at a time, with the leader last. */
 export const upgrade: NemesisKind = {
   name: 'upgrade',
   summary: 'restarts the nodes one after the other with the image that the system is upgraded to; they keep their data',

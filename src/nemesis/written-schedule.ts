@@ -1,8 +1,8 @@
 import { UsageError } from '../base/errors.ts';
 
 /**
- * One fault of a written schedule: the nemesis, when it starts, how long it lasts, and the options of the nemesis. Times are in seconds,
- * or texts such as `500ms`. `raft-chaos list nemeses` shows the options.
+ * One fault in a handwritten schedule: the nemesis, its start time, its duration and its options. Times are either numbers of seconds or strings such
+ * as `500ms`. `raft-chaos list nemeses` lists the options.
  *
  * Example: `{ nemesis: 'kill', nodes: ['n2'], at: 12, for: 2 }`
  */
@@ -18,7 +18,7 @@ export function defineSchedule(faults: readonly ScheduledFault[]): readonly Sche
   return faults;
 }
 
-/** Converts a schedule to nemeses as on the command line, such as `kill:nodes=n2:at=12:for=2`. Throws a UsageError if it is malformed. */
+/** Converts a schedule to command-line nemesis specs, such as `kill:nodes=n2:at=12:for=2`. Throws a UsageError if the schedule is malformed. */
 export function nemesesOf(schedule: readonly unknown[], file: string): readonly string[] {
   const bad = (place: number, what: string) =>
     new UsageError('bad-schedule', `${file}: fault ${place + 1} ${what}`, {

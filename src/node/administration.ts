@@ -3,7 +3,7 @@ import type { Administration, PlannedNode } from '../system/definition.ts';
 import { post } from './clients.ts';
 import { peerPort } from './program/settings.ts';
 
-/** Changes the members and the leader of our own nodes through their client API (src/node/program/client-api.ts). */
+/** Performs membership changes and leadership transfers on this project's Raft nodes through their client API (src/node/program/client-api.ts). */
 export const raftAdministration: Administration = {
   changeMembers: (through, { voters, learners }) =>
     post(through, '/members', { voters: addressesOf(voters), learners: addressesOf(learners) }),

@@ -4,7 +4,7 @@ import { Refused, ResponseError, type TestedNode } from '../system/tested-node.t
 import type { ApiError } from './program/api-context.ts';
 import type { MicroOperation } from './program/commands.ts';
 
-/** The clients of our own node. Each operation is one request to its HTTP API (src/node/program/client-api.ts). */
+/** The clients for this project's Raft node. Each operation is one request to the node's HTTP API (src/node/program/client-api.ts). */
 export const raftClients: SystemClients = {
   broadcast: broadcasting,
   sessions: (node) => ({
@@ -75,7 +75,8 @@ async function transact<Operations>(node: TestedNode, operations: Operations): P
 }
 
 /**
- * Adapts the result of an operation to a register. If a key was never written, our own node returns an empty list, and a register has the value null.
+ * Adapts an operation's result to register semantics. For a key that was never written, the node returns an empty list, whereas a register reads as
+ * null.
  */
 function asRegister([f, key, value]: MicroOperation) {
   return [f, key, f === 'r' && Array.isArray(value) ? null : value] as never;
@@ -89,9 +90,7 @@ export function post<Body>(node: TestedNode, path: string, body: unknown): Promi
   return answered(node.post<Body>(path, body));
 }
 
-/**
- * Waits for a response of our own node. If the response is an error, rejects with that error: with `Refused` if the request certainly had no effect.
- */
+/** Awaits a response from the node. An error response becomes a rejection, which is a `Refused` if the request definitely had no effect. */
 async function answered<Body>(response: Promise<Body>): Promise<Body> {
   try {
     return await response;

@@ -8,7 +8,7 @@ import type { StatusResponse } from './program/client-api.ts';
 import { type ApplicationKind, peerPort } from './program/settings.ts';
 import { simulatedDirectory } from './simulated-log.ts';
 
-/** Judges how our own nodes treat copies and backups of their directories. */
+/** Returns an observer that checks how this project's Raft nodes handle copies and backups of their data directories. */
 export function raftDirectories(application: ApplicationKind): DirectoryObserver {
   return {
     isKnown: (node, disks) => {
@@ -24,7 +24,7 @@ export function raftDirectories(application: ApplicationKind): DirectoryObserver
       );
     },
     refusal: /is refused by .*(?:a copy or an old backup|another directory).*/,
-    // Without a state machine, the messages are in a database of the application, which a backup does not have.
+    // Without a state machine, the messages live in the application's own database, which backups do not include.
     ...(application === 'deliveries' ? {} : { backups }),
   };
 }

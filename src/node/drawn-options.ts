@@ -3,16 +3,16 @@ import type { NodeLimits } from '../raft/member.ts';
 import type { GivenNodeOptions } from './options.ts';
 import type { ApplicationKind } from './program/settings.ts';
 
-/** The load and the faults of a run, which limit the random choice of its other options. */
+/** A run's load and faults, which constrain the random choice of its other options. */
 interface DrawnRun {
   readonly bug: string | null;
   readonly nemeses: readonly string[];
   readonly messages: number;
-  /** The average number of log entries that are sent and not yet acknowledged. */
+  /** The average number of in-flight (sent but unacknowledged) log entries. */
   readonly underWay: number;
 }
 
-/** Chooses random time-outs for the nodes, except those that the user has given. */
+/** Chooses random node timeouts, keeping any that the user specified. */
 export function drawTiming(random: Random, given: GivenNodeOptions) {
   const heartbeatIntervalMs = given.heartbeatIntervalMs ?? random.fork('heartbeat').pick([20, 40, 75, 100]);
   const shortestElectionMs = heartbeatIntervalMs * random.fork('election').integer(3, 6);
@@ -22,7 +22,7 @@ export function drawTiming(random: Random, given: GivenNodeOptions) {
 
 export function drawNodeOptions(random: Random, run: DrawnRun): GivenNodeOptions {
   const { nemeses, messages, underWay, bug } = run;
-  // Runs with a planted bug use the application `memory`, because the other applications may lack the part that has the bug.
+  // Runs with a planted bug use the `memory` application, because the others may not include the buggy code.
   const application = bug === null ? drawApplication(random.fork('application'), nemeses) : 'memory';
   const paddingBytes = drawPaddingBytes(random.fork('padding'), messages);
   return {
@@ -35,15 +35,15 @@ export function drawNodeOptions(random: Random, run: DrawnRun): GivenNodeOptions
 }
 
 /**
- * Chooses an application at random. If disks fail or faults wait for snapshots, it is mostly one whose own data is on the disk: the others do not
- * notice such a disk, and their snapshots are the same on all nodes.
+ * Chooses a random application. If the run has disk faults or snapshot-triggered faults, the choice favors the application that keeps its own data on
+ * disk. The other applications do not notice a faulty disk, and their snapshots are identical on all nodes.
  */
 function drawApplication(random: Random, nemeses: readonly string[]): ApplicationKind {
   const concerns = waitsForSnapshots(nemeses) || nemeses.some((nemesis) => nemesis.startsWith('disk'));
   return concerns && random.integer(1, 2) === 1 ? 'disk' : random.pick(drawnApplications);
 }
 
-/** Whether faults begin when a node takes or gets a snapshot. */
+/** Whether any fault is triggered by a node taking or receiving a snapshot. */
 function waitsForSnapshots(nemeses: readonly string[]): boolean {
   return nemeses.some((nemesis) => /:every=(snapshot|catch-up)/.test(nemesis));
 }
@@ -51,8 +51,8 @@ function waitsForSnapshots(nemeses: readonly string[]): boolean {
 const drawnApplications: readonly ApplicationKind[] = ['memory', 'memory', 'memory', 'disk', 'deliveries'];
 
 /**
- * Chooses at random the maximum number of bytes that are added to a message. Two thirds of the runs add none. The others add up to 3 KB, or up to 1
- * MB if there are so few messages that the run stays quick.
+ * Chooses a random limit for message padding, in bytes. Two thirds of runs use no padding. The rest use up to 3 KB, or up to 1 MB if there are few
+ * enough messages to keep the run fast.
  */
 function drawPaddingBytes(random: Random, messages: number): number {
   const longest = [3000, ...(messages <= 1000 ? [30_000] : []), ...(messages <= 100 ? [1_000_000] : [])];
@@ -60,8 +60,8 @@ function drawPaddingBytes(random: Random, messages: number): number {
 }
 
 /**
- * Decides at random whether leaders answer reads under a lease, without asking other nodes. Leases need clocks that run at nearly the same speed, so
- * there are none if a nemesis changes the clocks.
+ * Randomly decides whether leaders serve reads under a lease, without contacting other nodes. Leases require clocks that run at nearly the same rate,
+ * so they are disabled if a nemesis changes the clocks.
  */
 function drawLeases(random: Random, nemeses: readonly string[]): GivenNodeOptions {
   const isDrifting = nemeses.some((nemesis) => nemesis.startsWith('clock'));
@@ -69,8 +69,8 @@ function drawLeases(random: Random, nemeses: readonly string[]): GivenNodeOption
 }
 
 /**
- * Chooses at random the number of log entries after which a node takes a snapshot, or null for no snapshots. A node takes at most a few hundred. Each
- * contains all messages so far, so more snapshots would need most of the processor time. With `isNeeded` there are as many as possible.
+ * Chooses a random snapshot interval, in log entries, or null for no snapshots. A node takes at most a few hundred snapshots: each one contains every
+ * message so far, so more would dominate CPU time. If `isNeeded` is set, snapshots are as frequent as possible.
  */
 function drawSnapshotEvery(random: Random, messages: number, isNeeded: boolean): number | null {
   if (random.integer(1, 4) === 1 && !isNeeded) return null;
@@ -80,9 +80,11 @@ function drawSnapshotEvery(random: Random, messages: number, isNeeded: boolean):
 }
 
 /**
- * Chooses random limits for the nodes. Half of the runs use the defaults. The others have small log files, snapshots in several pieces, and few
- * entries per message, but still enough for the load. `underWay` is the estimated number of log entries that are sent but not yet acknowledged.
- * With `inPieces` no run has the defaults, with which most snapshots are sent in one piece.
+ * Chooses random node limits. Half of the runs use the defaults. The rest use small log files, multi-chunk snapshots, and few entries per message
+ * (but enough for the load).
+ *
+ * `underWay` is the estimated number of in-flight log entries. If `inPieces` is set, the defaults are never used, because they send most snapshots in
+ * a single chunk.
  */
 function drawLimits(
   random: Random,
@@ -102,9 +104,9 @@ function drawLimits(
     segmentBytes: random.pick([2000, 10_000, 50_000]),
     chunkBytes: random.pick([500, 5000]),
     maxUncommittedBytes: random.pick([10_000, 1_000_000]),
-    // Each node with the application `disk` has a session of its own, so the limit on sessions is high.
+    // With the `disk` application, each node opens its own session, so the session limit must be high.
     maxSessions: application === 'disk' ? 1000 : random.fork('sessions').pick([1, 2, 1000]),
-    // The limits of messages keep their defaults if the load is too high for every lower choice.
+    // Keep the default message limits if the load is too high for all of the lower choices.
     ...(messages.length === 0 ? {} : random.pick(messages)),
   };
 }

@@ -13,7 +13,7 @@ import { ClusterView } from './story/cluster-view.ts';
 import { RaftStory } from './story/raft-story.ts';
 import { TraceCollector } from './trace-summary.ts';
 
-/** Makes the observer of our own node. It checks the rules of Raft, finds rare states, and explains traces. */
+/** Creates the observer for this project's Raft node. It checks Raft's invariants, detects rare states and explains traces. */
 export function raftObserver({ electionTimeoutMs }: NodeTiming, application: ApplicationKind): SystemObserver {
   return {
     watch: (onBroken, onStep) => {

@@ -15,18 +15,18 @@ import {
 
 export { applications, mostPaddingBytes };
 
-/** The options of a run that apply only to this project's own Raft node. */
+/** The run options that apply only to this project's Raft node. */
 export interface NodeOptions {
   /** The name of a planted bug. */
   readonly bug: string | null;
-  /** The time-outs of the nodes. Null for other systems. */
+  /** The nodes' timeouts. Null for other systems. */
   readonly timing: NodeTiming | null;
-  /** The program that our own node runs on top of the Raft library, such as `memory`. Runs with other systems have the default. */
+  /** The program that the node runs on top of the Raft library, such as `memory`. Runs that test other systems use the default. */
   readonly application: ApplicationKind;
   readonly paddingBytes: number;
-  /** The log lengths at which a node takes a snapshot and shortens its log. Null if it never does. */
+  /** The thresholds at which a node takes a snapshot and compacts its log. Null disables compaction. */
   readonly compaction: Compaction | null;
-  /** The limits of the node that differ from their defaults, such as the maximum size of messages. */
+  /** Overrides for the node's default limits, such as the maximum message size. */
   readonly limits: Partial<NodeLimits>;
 }
 
@@ -37,12 +37,12 @@ export interface GivenNodeOptions {
   readonly leaseClockDrift?: number;
   readonly application?: ApplicationKind;
   readonly paddingBytes?: number;
-  /** The number of log entries between snapshots. Null for never. */
+  /** The number of log entries between snapshots. Null disables snapshots. */
   readonly snapshotEvery?: number | null;
   readonly limits?: Partial<NodeLimits>;
 }
 
-/** Adds the defaults of all options that were not given. */
+/** Fills in defaults for any options that were not specified. */
 export function completeNodeOptions(given: GivenNodeOptions): NodeOptions {
   const { bug = null, electionTimeoutMs, heartbeatIntervalMs, leaseClockDrift, snapshotEvery, limits = {} } = given;
   const { application = 'memory', paddingBytes = 0 } = given;
@@ -63,7 +63,10 @@ export function completeNodeOptions(given: GivenNodeOptions): NodeOptions {
   return { bug, timing, application, paddingBytes, compaction: compactionOf(snapshotEvery), limits };
 }
 
-/** The options of a run with the system of a user's `module`. Throws a UsageError if options for our own node are given. */
+/**
+ * Returns the options for a run that tests a user-defined system from `module`. Throws a UsageError if `given` sets any option specific to this
+ * project's Raft node.
+ */
 export function optionsOfOthers(module: string, given: GivenNodeOptions): NodeOptions {
   const ours = {
     '--election-timeout': given.electionTimeoutMs,
@@ -83,12 +86,12 @@ export function optionsOfOthers(module: string, given: GivenNodeOptions): NodeOp
   });
 }
 
-/** Returns when a node compacts its log, or null for never. A fifth of the entries is kept for followers that are slightly behind. */
+/** Returns the log compaction settings, or null if compaction is disabled. A fifth of the entries are kept for followers that are slightly behind. */
 function compactionOf(snapshotEvery: number | null = 1000): Compaction | null {
   return snapshotEvery === null ? null : { snapshotEvery, keptEntries: Math.floor(snapshotEvery / 5) };
 }
 
-/** Converts the options of our own node to words of a command line, except for `--bug`. */
+/** Converts the node options, except `--bug`, to command-line arguments. */
 export function nodeOptionWords(options: NodeOptions): readonly string[] {
   const { timing, compaction, limits, application, paddingBytes } = options;
   if (timing === null) return [];
@@ -104,7 +107,7 @@ export function nodeOptionWords(options: NodeOptions): readonly string[] {
   ];
 }
 
-/** Reads the value of `--limits`. Throws a UsageError. */
+/** Parses the value of `--limits`. Throws a UsageError if it is invalid. */
 export function limitsOption(text: string): Partial<NodeLimits> {
   try {
     return limitsFromText(text);
@@ -114,7 +117,7 @@ export function limitsOption(text: string): Partial<NodeLimits> {
   }
 }
 
-/** Whether the limits of a stored run are valid. */
+/** Whether a stored run's limits are valid. */
 export function areLimits(limits: unknown): boolean {
   if (typeof limits !== 'object' || limits === null) return false;
   try {
@@ -125,7 +128,7 @@ export function areLimits(limits: unknown): boolean {
   }
 }
 
-/** The times of a run that must be compatible with the timeouts of its nodes. */
+/** The timing settings of a run that must be compatible with the nodes' timeouts. */
 interface RunTimes {
   readonly opTimeoutMs: number;
   readonly recoveryTimeoutMs: number;
@@ -133,7 +136,7 @@ interface RunTimes {
 }
 
 /**
- * Throws a UsageError if the time-outs of a run are too short for any correct cluster. Such a run would only cause false alarms, or end without a
+ * Throws a UsageError if a run's timeouts are too short for any correct cluster to meet. Such a run would only raise false alarms or end without a
  * verdict.
  */
 export function assertTimesFit({ opTimeoutMs, recoveryTimeoutMs, world }: RunTimes, timing: NodeTiming): void {
@@ -172,8 +175,8 @@ export function assertTimesFit({ opTimeoutMs, recoveryTimeoutMs, world }: RunTim
     );
   }
   if (world === null) return;
-  // An election takes one round trip and two writes: the candidate stores its own vote before it asks for others, and each voter stores its vote
-  // before it answers.
+  // An election takes one round trip and two writes: the candidate persists its own vote before requesting votes, and each voter persists its vote
+  // before responding.
   const roundTripMs = (2 * world.linkLatencyUs[1]) / 1000;
   const writesMs = (2 * world.syncLatencyUs[1]) / 1000;
   if (roundTripMs >= shortestMs || roundTripMs + writesMs >= longestMs) {
@@ -185,7 +188,7 @@ export function assertTimesFit({ opTimeoutMs, recoveryTimeoutMs, world }: RunTim
 }
 
 /**
- * The smallest difference between the longest and the shortest election time-out, in milliseconds. It is the smallest one that worked in the
- * measurements of the Raft paper (figure 16).
+ * The minimum spread between the shortest and longest election timeouts, in milliseconds. This is the smallest spread that worked in the Raft paper's
+ * measurements (Figure 16).
  */
 const leastElectionSpreadMs = 5;

@@ -12,7 +12,7 @@ import {
 } from '../base/value-checks.ts';
 import type { TraceEvent } from './trace.ts';
 
-/** Parses a line of `trace.jsonl`. Null if it is damaged. Only fields that are used somewhere are checked. */
+/** Parses a line of `trace.jsonl`. Returns null if the line is malformed. Only fields that are actually used are validated. */
 export function parseTraceLine(line: string): TraceEvent | null {
   let value: unknown;
   try {

@@ -13,19 +13,21 @@ import type { NodeObserver } from './program/node-observer.ts';
 import { clientPort, type NodeSettings } from './program/settings.ts';
 import { simulatedDirectory } from './simulated-log.ts';
 
-/** The settings of our own node that a run chooses. */
+/** The built-in Raft node's settings that can be chosen per run. */
 export type RaftSettings = Pick<
   NodeSettings,
   'bug' | 'timing' | 'application' | 'paddingBytes' | 'compaction' | 'limits'
 >;
 
 /**
- * The folder of `pure-rand`, the only package that our own node needs. It is found by its `package.json`, because the package itself cannot be
+ * The directory of `pure-rand`, the built-in node's only dependency. It is located via its `package.json` because the package root cannot be
  * resolved.
  */
 const pureRand = dirname(createRequire(import.meta.url).resolve('pure-rand/package.json'));
 
-/** Describes our own node like any other system. Its image is built from `program`, the folder of the compiled package. */
+/**
+ * Defines the built-in Raft node as an ordinary system under test. Its image is built from `program`, the directory that holds the compiled package.
+ */
 export function raftSystem(settings: Partial<RaftSettings> = {}, program = builtFolder): SystemDefinition {
   const { bug = null, timing = defaultTiming, compaction = null, limits = {} } = settings;
   const { application = 'memory', paddingBytes = 0 } = settings;
@@ -57,13 +59,13 @@ export function raftSystem(settings: Partial<RaftSettings> = {}, program = built
     port: clientPort,
     ready: { node: (node) => node.get('/status') },
     status: raftStatus,
-    // An upgrade of our own node uses the same image, so it is only a rolling restart.
+    // The built-in node upgrades to the same image, so an upgrade is just a rolling restart.
     administration: { ...raftAdministration, upgradeTo: image },
     clients: raftClients,
   };
 }
 
-/** Our own node with its default settings. */
+/** The built-in Raft node with default settings. */
 export const raft = raftSystem();
 
 async function raftStatus(node: TestedNode): Promise<NodeStatus> {

@@ -2,7 +2,7 @@ import { latestConfiguration } from '../raft/protocol/configuration.ts';
 import type { Configuration, Entry, NodeId } from '../raft/protocol/messages.ts';
 import type { Role, State } from '../raft/protocol/state.ts';
 
-/** A step of one node, and the latest states of all nodes. */
+/** A single step taken by a node, along with the latest state of every node. */
 export interface NodeStep {
   readonly node: NodeId;
   readonly before: State;
@@ -13,8 +13,8 @@ export interface NodeStep {
 type IsReached = (step: NodeStep) => boolean;
 
 /**
- * States in which Raft implementations have had bugs, and which many runs never reach. For each state, a swarm of runs counts those that reach it,
- * because only they can find a bug there. The states are grouped by the part of a node that a step must change to reach them.
+ * States that have exposed bugs in Raft implementations and that many runs never reach. A swarm counts how many runs reach each state, because only
+ * those runs can find a bug there. The states are grouped by which part of the node's state must change to reach them.
  */
 const rareStates = {
   office: {
@@ -46,8 +46,7 @@ const rareStates = {
       (leads(after)?.uncommittedBytes ?? 0) > after.config.maxUncommittedBytes,
     'a follower refuses entries because its log differs': ({ before, after }) => {
       const [was, is] = [leads(before)?.progress, leads(after)?.progress];
-      // `progress` has one item for each member, in the order of the configuration. So the items can only be compared while the configuration is the
-      // same.
+      // `progress` has one item per member, in configuration order, so items are comparable only if the configuration is unchanged.
       if (was === undefined || latestConfiguration(before) !== latestConfiguration(after)) return false;
       return is?.some(({ next, mode }, at) => mode.name === 'probe' && next < (was[at]?.next ?? 0)) === true;
     },
@@ -80,25 +79,25 @@ const rareStates = {
 
 type Part = keyof typeof rareStates;
 
-/** The name of a rare state. It is also shown to people. */
+/** The name of a rare state, which doubles as its display text. */
 export type RareState =
   | { [P in Part]: keyof (typeof rareStates)[P] }[Part]
   | keyof typeof statesOfLives
   | typeof fullFile;
 
 /**
- * Rare states that are recognized when a node starts again. Each function compares the node's last state before its end with the state that it has
- * read from its disk.
+ * Rare states that are detected when a node restarts. Each predicate compares the node's last state before it went down with the state recovered from
+ * disk.
  */
 const statesOfLives = {
   'a crash takes entries from a log': (last: State, now: State) => now.log.last < last.log.last,
   'a node starts again from a snapshot': (_: State, now: State) => now.logStart.index > 0,
-  // The node has stored a snapshot from the leader. The write that lets its log begin after the snapshot is not durable yet.
+  // The node has stored a snapshot from the leader, but the write that resets its log to start after that snapshot is not yet durable.
   'a node ends before its log goes on from a snapshot of the leader': ({ log, logStart, unsynced }: State) =>
     logStart.index > 0 && log.last === logStart.index && unsynced.length > 0,
 } as const;
 
-/** A rare state that is recognized by the files on a node's disk. */
+/** A rare state that is detected from the files on a node's disk. */
 const fullFile = 'a file of the log is full';
 
 export const allRareStates = [
@@ -116,14 +115,14 @@ export class StateCoverage {
     states: new Map(Object.entries<IsReached>(states) as [RareState, IsReached][]),
   }));
 
-  /** The rare states that were reached, in the order of `allRareStates`. `hasFullFile`: whether a file of some node's log is full. */
+  /** Returns the rare states reached so far, in `allRareStates` order. Pass true for `hasFullFile` if any node has a full log file. */
   states(hasFullFile: boolean): readonly RareState[] {
     return allRareStates.filter((state) => this.#reached.has(state) || (state === fullFile && hasFullFile));
   }
 
   /**
-   * Records the rare states that are recognized when a node starts again. `last` is the node's state before its end, and `now` the state that it has
-   * read from its disk.
+   * Records the rare states detected when a node restarts. `last` is the node's state before it went down, and `now` is the state recovered from
+   * disk.
    */
   restarted(last: State, now: State): void {
     for (const [name, isReached] of Object.entries(statesOfLives)) {
@@ -165,7 +164,7 @@ function isJoint(configuration: Configuration): boolean {
   return configuration.some(({ standing }) => standing !== 'voter' && standing !== 'learner');
 }
 
-/** Whether the step replaced the node's whole log by a snapshot from another node. */
+/** Whether the step replaced the node's entire log with a snapshot from another node. */
 function isRestored({ before, after }: NodeStep): boolean {
   return after.logStart.index > before.log.last && before.log.last > 0;
 }

@@ -4,10 +4,10 @@ import { LogReplay, newestRun } from '../raft/storage/log-replay.ts';
 import { segmentHeaderBytes, segmentNameOf, segmentNumbers } from '../raft/storage/segments.ts';
 import type { DamageObserver, FlippedBit, StoredFiles } from '../system/observer.ts';
 
-/** The directory of the log on the disk of a simulated node. */
+/** The log directory on a simulated node's disk. */
 export const simulatedDirectory = 'data';
 
-/** Damages the log of a simulated node. The node must notice that, and end with the error `corrupt-log`. */
+/** Corrupts a simulated node's log. The node must detect the corruption and exit with a `corrupt-log` error. */
 export const logDamage: DamageObserver = {
   placeIn: (files, share) => {
     const segments = logIn(files);
@@ -21,8 +21,8 @@ export const logDamage: DamageObserver = {
   },
 
   /**
-   * Whether the bits that were flipped in a node's log explain its error. The error must name the sector of a flipped bit, and the log must be sound
-   * once all bits are flipped back.
+   * Whether the bit flips in a node's log explain its error. The error must point to a sector that contains a flipped bit, and the log must be valid
+   * once all flips are undone.
    */
   explains: (error, met, now, files) => {
     if (!(error instanceof ChaosError) || error.code !== 'corrupt-log') return false;
@@ -33,8 +33,8 @@ export const logDamage: DamageObserver = {
 };
 
 /**
- * Whether a file of the log, called a segment, is full. That is the case once the next segment has entries. The next segment may exist earlier, but
- * is empty then.
+ * Whether any log file (segment) is full. A segment counts as full once the next one contains entries. It is not enough for the next segment to
+ * exist, because it may be created ahead of time.
  */
 export function hasFullSegment(files: StoredFiles): boolean {
   return segmentNumbers(files.names(simulatedDirectory)).some(
@@ -63,7 +63,7 @@ function isSoundWithout(flipped: readonly FlippedBit[], files: StoredFiles): boo
   }
 }
 
-/** The segments of the log in their order. */
+/** Returns the log's segments in order. */
 function logIn(files: StoredFiles): { readonly number: number; readonly path: string; readonly bytes: Uint8Array }[] {
   return newestRun(files.names(simulatedDirectory)).map((number) => {
     const path = segmentPath(number);

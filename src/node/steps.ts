@@ -3,9 +3,7 @@ import type { State } from '../raft/protocol/state.ts';
 import type { StepKind, TakenStep } from '../system/observer.ts';
 import type { NodeObserver } from './program/node-observer.ts';
 
-/**
- * Returns an observer that calls `tell` at each step of a node at which a fault may begin. It also passes everything that it observes on to `trace`.
- */
+/** Returns an observer that calls `tell` whenever a node takes a step that can trigger a fault. The observer also forwards every event to `trace`. */
 export function tellingSteps(node: string, trace: NodeObserver, tell: (step: TakenStep) => void): NodeObserver {
   tell({ kind: 'start', node });
   return {
@@ -29,7 +27,7 @@ function stepBetween(before: State, after: State): StepKind | null {
   return null;
 }
 
-/** Whether a change of the cluster's members is in progress: new members catch up with the log, or the old and the new members decide together. */
+/** Whether a membership change is in progress: either new members are catching up, or the cluster is in joint consensus. */
 function isChanging(state: State): boolean {
   if (state.role.name === 'leader' && state.role.change !== null) return true;
   return latestConfiguration(state).some(({ standing }) => standing !== 'voter' && standing !== 'learner');

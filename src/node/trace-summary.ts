@@ -2,16 +2,16 @@ import type { CommitPoint, Milestone, NodeTrace, RoleChange, Silence } from '../
 import { parseTraceLine } from './parse-trace.ts';
 import { membersInWords, type TraceEvent } from './trace.ts';
 
-/** The shortest gap in a trace that counts as a silence of the node, in nanoseconds. A follower receives several heartbeats in this time. */
+/** The shortest gap in a node's trace that counts as silence, in nanoseconds. A follower receives several heartbeats in this interval. */
 const silenceNs = 1e9;
 const commitStepNs = 20e6;
-/** The greatest number of role changes that are kept for each node. More could not be shown in a picture. */
+/** The maximum number of role changes kept per node. A chart could not show any more. */
 const mostRoles = 50_000;
 const mostCommits = 50_000;
 const mostSilences = 10_000;
 const mostMilestones = 10_000;
 
-/** Reads a node's trace line by line, and keeps what the report shows of it. */
+/** Reads a node's trace line by line and keeps only the data needed for the report. */
 export class TraceCollector {
   readonly #node: string;
   readonly #boots: { boot: number; firstTime: number; lastTime: number }[] = [];
@@ -29,7 +29,7 @@ export class TraceCollector {
     this.#node = node;
   }
 
-  /** Adds a line of the file. Unreadable lines are counted, since a killed node may leave an incomplete one. */
+  /** Adds a line from the trace file. Unreadable lines are only counted, since a killed node may leave a partial line. */
   addLine(line: string): void {
     const event = parseTraceLine(line);
     if (event === null) this.#badLines++;
@@ -41,7 +41,7 @@ export class TraceCollector {
     this.#notice(event.time, event.boot);
     switch (event.event) {
       case 'start':
-        // Every Raft node starts as a follower. The trace has no line of its own for that role.
+        // Every Raft node starts as a follower. The trace has no separate line for this initial role.
         this.#addRole({ time: event.time, boot: event.boot, role: 'follower', term: null });
         return;
       case 'role':
@@ -69,7 +69,7 @@ export class TraceCollector {
     }
   }
 
-  /** Notes that the rest of the trace is missing. */
+  /** Records that the rest of the trace is missing. */
   markCut(): void {
     this.#cutAt ??= this.#boots.at(-1)?.lastTime ?? 0;
   }
@@ -113,7 +113,7 @@ export class TraceCollector {
     const last = this.#commits.at(-1);
     const before = this.#unkeptCommit;
     if (last === undefined || point.time - last.time >= commitStepNs || point.commitIndex < last.commitIndex) {
-      // Keeps the last point before a jump of the commit index, so that the line in the chart stays level until the jump.
+      // Keep the last point before the commit index jumps, so the chart stays flat until the jump.
       if (before !== null) this.#keepCommit(before);
       this.#keepCommit(point);
       this.#unkeptCommit = null;

@@ -1,22 +1,22 @@
 /**
- * A line of the trace `trace.jsonl`, which each node writes. It is a JSON object. `time` is in nanoseconds, on the node's monotonic clock or in
- * simulated time.
+ * A line in a node's `trace.jsonl` file. Each line is a JSON object. `time` is in nanoseconds, read from the node's monotonic clock or the simulated
+ * clock.
  */
 export interface TraceLine {
   readonly time: number;
   readonly node: string;
-  /** The number of times that this node was started, from 1. */
+  /** The number of times this node has been started (1 on the first boot). */
   readonly boot: number;
 }
 
-/** The node has started. `wallMs` is its wall clock in milliseconds since 1970. */
+/** The node has started. `wallMs` is its wall-clock time in milliseconds since the Unix epoch. */
 export interface StartTrace extends TraceLine {
   readonly event: 'start';
   readonly members: readonly string[];
   readonly wallMs: number;
 }
 
-/** The role, the term or the known leader has changed. The line has the new values of all three. */
+/** The role, term or known leader has changed. The line contains the current values of all three. */
 export interface RoleTrace extends TraceLine {
   readonly event: 'role';
   readonly role: 'follower' | 'pre-candidate' | 'candidate' | 'leader';
@@ -29,12 +29,12 @@ export interface CommitTrace extends TraceLine {
   readonly event: 'commit';
   readonly term: number;
   readonly commitIndex: number;
-  /** The number of messages that are delivered up to the commit index. Traces of earlier versions do not have it. */
+  /** The number of messages delivered up to the commit index. Absent in traces written by earlier versions. */
   readonly position?: number;
 }
 
 /**
- * A message was sent, received, or dropped before it was sent. The `id` is unique in a run and the same on both sides. `index` is the log
+ * A message was sent, received, or dropped before sending. `id` is unique within a run and is the same for sender and receiver. `index` is the log
  * index that the message refers to, if any.
  */
 export interface MessageTrace extends TraceLine {
@@ -45,15 +45,15 @@ export interface MessageTrace extends TraceLine {
   readonly kind: string;
   readonly term: number;
   readonly index: number | null;
-  /** The number of log entries in the message, of which the last one has the index `index`. Absent if there are none. */
+  /** The number of log entries in the message, the last of which is at `index`. Absent if there are none. */
   readonly entries?: number;
   /** Whether the vote was granted. */
   readonly granted?: boolean;
 }
 
 /**
- * The content of the node's disk at its start. The log ends at `index` with an entry of the term `lastTerm`. `snapshot` is the index of the last
- * entry in the snapshot, or 0 if there is none.
+ * The state that the node recovered from disk at startup. `index` and `lastTerm` identify the last log entry. `snapshot` is the last index covered by
+ * the snapshot, or 0 if there is no snapshot.
  */
 export interface RecoveredTrace extends TraceLine {
   readonly event: 'recovered';
@@ -62,7 +62,7 @@ export interface RecoveredTrace extends TraceLine {
   readonly index: number;
   readonly lastTerm: number;
   readonly snapshot: number;
-  /** The terms of the log as pairs of index and term: one for the entry before the log, and one wherever the term changes. */
+  /** The log's terms as (index, term) pairs: one for the entry just before the start of the log, and one for each change of term. */
   readonly terms: readonly (readonly [number, number])[];
   /** The configurations (lists of members) in the log that may still be in use. */
   readonly configurations: readonly { readonly index: number; readonly members: readonly TracedMember[] }[];
@@ -73,21 +73,24 @@ export interface TracedMember {
   readonly standing: string;
 }
 
-/** The log has new entries. The first one has the index `index`. */
+/** Entries were appended to the log, starting at `index`. */
 export interface AppendTrace extends TraceLine {
   readonly event: 'append';
   readonly index: number;
   readonly entries: readonly TracedEntry[];
 }
 
-/** A log entry in a trace. `what` is the beginning of a client's command, or the kind of any other entry. Configurations also have `members`. */
+/**
+ * A log entry in a trace. `what` is a prefix of the client's command or, for other entries, the entry kind. Configuration entries also have
+ * `members`.
+ */
 export interface TracedEntry {
   readonly term: number;
   readonly what: string;
   readonly members?: readonly TracedMember[];
 }
 
-/** The entries after `index` were removed, because the leader has other ones. */
+/** The entries after `index` were removed because they conflict with the leader's log. */
 export interface TruncateTrace extends TraceLine {
   readonly event: 'truncate';
   readonly index: number;
@@ -107,11 +110,11 @@ export interface SnapshotTrace extends TraceLine {
   /** The term of the last entry in the snapshot, and the members at that point. */
   readonly term: number;
   readonly members: readonly TracedMember[];
-  /** The number of messages that the snapshot contains. Traces of earlier versions do not have it. */
+  /** The number of messages that the snapshot covers. Absent in traces written by earlier versions. */
   readonly position?: number;
 }
 
-/** The node uses other members from now on. They may not be committed yet. */
+/** The node has switched to a new configuration, which may not be committed yet. */
 export interface MembersTrace extends TraceLine {
   readonly event: 'members';
   readonly members: readonly TracedMember[];
@@ -129,7 +132,7 @@ export type TraceEvent =
   | SnapshotTrace
   | MembersTrace;
 
-/** Lists the members, such as `n1, n2, n3 (learner)`. */
+/** Formats a member list, such as `n1, n2, n3 (learner)`. */
 export function membersInWords(members: readonly TracedMember[]): string {
   return members.map(({ id, standing }) => (standing === 'voter' ? id : `${id} (${standing})`)).join(', ');
 }

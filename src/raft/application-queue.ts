@@ -2,8 +2,8 @@ import { type Clock, nowMs } from '../base/clock.ts';
 import type { Delivery } from './protocol/events.ts';
 
 /**
- * The limits for the messages that the application gets in one turn of the event loop: a time in milliseconds and a number of messages. Afterwards,
- * the node handles heartbeats, votes and answers. Without the time limit, a slow `apply` would cost this node its leadership.
+ * Limits on how long (in milliseconds) and how many messages the node delivers to the application per event loop turn. Once a limit is reached, the
+ * node yields to handle heartbeats, votes and responses. Without the time limit, a slow `apply` would cost the node its leadership.
  */
 const sliceMs = 10;
 const sliceLength = 1000;
@@ -14,19 +14,18 @@ export interface SnapshotSource {
 }
 
 /**
- * The queue between the protocol and the application. It keeps messages, restored snapshots and answers to requests in order, even if reading a
- * snapshot or delivering many messages takes long.
+ * The queue between the protocol and the application. It keeps messages, snapshot restores and responses in order, even when reading a snapshot or
+ * delivering a large batch is slow.
  */
 export class ApplicationQueue {
   readonly #application: Application;
   readonly #clock: Clock;
-  /** Calls a function, and stops the node if it throws. */
+  /** Calls a function and stops the node if that function throws. */
   readonly #guarded: (act: () => void) => void;
   #waiting: (() => void)[] = [];
   #paused = false;
   /**
-   * The time at which the application gets no more messages in this turn of the event loop, in milliseconds. Null while it has used no time in this
-   * turn.
+   * The deadline for delivering messages in the current event loop turn, in milliseconds. Null if the application has not used any time in this turn.
    */
   #sliceEndMs: number | null = null;
 
@@ -36,7 +35,7 @@ export class ApplicationQueue {
     this.#guarded = guarded;
   }
 
-  /** Whether some delivered messages still wait in this queue. */
+  /** Whether any delivered messages are still waiting in this queue. */
   get paused(): boolean {
     return this.#paused;
   }
@@ -74,7 +73,7 @@ export class ApplicationQueue {
     });
   }
 
-  /** Calls `act` once the application has got all earlier messages and snapshots. */
+  /** Calls `act` once the application has received all earlier messages and snapshots. */
   inOrder(act: () => void): void {
     if (this.#paused) this.#waiting.push(act);
     else act();
@@ -87,7 +86,7 @@ export class ApplicationQueue {
     const isShort = start === 0 && deliveries.length <= sliceLength;
     const slice = isShort ? deliveries : deliveries.slice(start, start + sliceLength);
     const next = start + (startMs >= endMs ? 0 : this.#application.deliver(slice, isOver));
-    // In a simulation, the clock stands still during a delivery. So the time limit is only set if time has passed.
+    // Set the deadline only if time has passed, because a simulated clock does not advance during a delivery.
     if (this.#sliceEndMs === null && nowMs(this.#clock) > startMs) {
       this.#sliceEndMs = endMs;
       this.#clock.soon(() => {
@@ -112,20 +111,20 @@ export class ApplicationQueue {
 
 export interface Application {
   /**
-   * Applies committed messages in order, at least one, and returns the number of applied messages. Stops after a message if `isOver`
-   * returns true. The remaining messages are delivered again later.
+   * Applies committed messages in order and returns how many were applied, which is always at least one. Stops early if `isOver` returns true after a
+   * message. The remaining messages are redelivered later.
    */
   deliver(deliveries: readonly Delivery[], isOver: () => boolean): number;
   /**
-   * Returns the state of the application after all messages so far, as bytes. Later messages must not change these bytes. Null if no snapshot is
-   * possible now.
+   * Returns the serialized application state, reflecting all messages applied so far. Later messages must not modify the returned bytes. Returns null
+   * if a snapshot cannot be taken right now.
    */
   snapshot(): Uint8Array | AsyncIterable<Uint8Array> | null;
-  /** Replaces the state by a snapshot, which was taken on any node after the message at `position`. */
+  /** Replaces the state with a snapshot taken after the message at `position`. The snapshot may come from any node. */
   restore(data: Uint8Array, position: number): void;
   /**
-   * Restores a snapshot that arrives in pieces. If this method exists, it is called instead of `restore`. No message is delivered before
-   * the promise resolves.
+   * Restores a snapshot from a stream of chunks. If defined, this method is called instead of `restore`. No messages are delivered until the promise
+   * resolves.
    */
   readonly restoreFrom?: (pieces: AsyncIterable<Uint8Array>, position: number) => Promise<void>;
 }

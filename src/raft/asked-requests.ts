@@ -2,18 +2,18 @@ import type { ClientRequest } from './protocol/messages.ts';
 import { maxWaitingBytes } from './transport/limits.ts';
 
 /**
- * The maximum total length of the client messages that a follower has forwarded to its leader and that are not answered yet. It is half of
- * the queue for one peer; the other half is for other traffic.
+ * The maximum total size, in bytes, of unanswered client messages that a follower has forwarded to its leader. This is half of a peer's send queue,
+ * which leaves the other half for other traffic.
  */
 const maxForwardedBytes = maxWaitingBytes / 2;
 
 /**
- * The requests of this node's clients that are not answered yet. A follower forwards each request to its leader. This class holds back requests that
- * would overflow the queue to the leader, or delay other messages in it.
+ * Tracks unanswered requests from this node's clients. A follower forwards each request to its leader. This class holds back requests that would
+ * overflow the send queue to the leader or delay other messages in that queue.
  */
 export class AskedRequests {
   #heldBack: ClientRequest[] = [];
-  /** The lengths of the messages that were passed to the protocol and are not answered yet, by request id. */
+  /** The size of each message that has been passed to the protocol but not yet answered, keyed by request ID. */
   readonly #underWay = new Map<number, number>();
   #bytes = 0;
 
@@ -25,7 +25,9 @@ export class AskedRequests {
     return this.#heldBack.length === 0;
   }
 
-  /** Returns the held-back requests that the protocol can handle now. `isAwaited` tells whether somebody still waits for the answer to a request. */
+  /**
+   * Returns the held-back requests that the protocol can handle now. `isAwaited` reports whether a client is still waiting for a request's response.
+   */
   take(isLeader: boolean, isAwaited: (requestId: number) => boolean): readonly ClientRequest[] {
     const taken: ClientRequest[] = [];
     let seen = 0;
@@ -43,7 +45,7 @@ export class AskedRequests {
     return taken;
   }
 
-  /** Forgets a request that is answered, or whose client no longer waits. */
+  /** Forgets a request that has been answered or whose client has stopped waiting. */
   end(requestId: number): void {
     this.#bytes -= this.#underWay.get(requestId) ?? 0;
     this.#underWay.delete(requestId);

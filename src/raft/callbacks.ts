@@ -11,15 +11,15 @@ export function callbacksOf(
     noticed: (what: string, code: NoticeCode, count: number): void =>
       callBack('onNotice', () => config.onNotice?.(what, { code, count })),
     /**
-     * Tells the user that the node has failed. Without `onFailure`, the process gets a warning, because an application may never look at
-     * the errors of its requests.
+     * Notifies the user that the node has failed. If `onFailure` is not set, emits a process warning instead, because the application may never
+     * inspect request errors.
      */
     failed: (error: ChaosError): void => {
       const { self, onFailure } = config;
       if (onFailure !== undefined) callBack('onFailure', () => onFailure(error));
       else warn(`the Raft node ${self} has stopped: ${error.message}`, error);
     },
-    /** Tells the user about a new leader, after the effects of the step that changed the leader. */
+    /** Notifies the user of a leader change. The callback runs after the effects of the step that caused the change. */
     leaderChanged: (change: LeaderChange): void => {
       const { onLeaderChange } = config;
       if (onLeaderChange !== undefined) clock.soon(() => callBack('onLeaderChange', () => onLeaderChange(change)));
@@ -27,7 +27,7 @@ export function callbacksOf(
   };
 }
 
-/** Calls a function of the user. If it throws, the node goes on, and the process gets a warning. */
+/** Invokes a user callback. If it throws, emits a process warning and lets the node keep running. */
 function callBack(name: string, call: () => unknown): void {
   const threw = (thrown: unknown): void => {
     const text = thrown instanceof Error ? thrown.message : String(thrown);

@@ -3,26 +3,23 @@ import { asChaosError, type Outcome } from '../base/errors.ts';
 import { type TlsNetwork, type TlsOptions, tlsKeys } from '../base/network.ts';
 import { Notices, type Tell } from './notices.ts';
 
-/** The interval at which a node reads and checks its certificates, in milliseconds. */
+/** How often a node reloads and checks its certificates, in milliseconds. */
 export const certificatesEveryMs = 10_000;
 
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
-/**
- * The fraction of a certificate's validity that is left when a notice first warns that the certificate will expire. The notice never comes earlier
- * than `lastDays` days before the end.
- */
+/** Expiry warnings begin when this fraction of a certificate's validity period remains, but never more than `lastDays` days before expiry. */
 const lastPart = 0.2;
 const lastDays = 30;
 
-/** The certificates of a node. They can be replaced while it runs, and a notice tells when they expire. */
+/** Manages a node's certificates. They can be replaced while the node is running, and a notice warns when they are about to expire. */
 export class Certificates {
   readonly #clock: Clock;
   readonly #network: TlsNetwork;
   readonly #notices: Notices;
   #options: TlsOptions;
 
-  /** `options` are the certificates that the network uses now. */
+  /** `options` holds the certificates that the network is currently using. */
   constructor(clock: Clock, network: TlsNetwork, options: TlsOptions, tell: Tell) {
     this.#clock = clock;
     this.#network = network;
@@ -31,15 +28,15 @@ export class Certificates {
   }
 
   /**
-   * Uses new certificates, and warns of certificates that expire soon. Called every `certificatesEveryMs`. `read` is the outcome of reading the
-   * certificates again.
+   * Switches to new certificates, if any, and warns about certificates that expire soon. Called every `certificatesEveryMs`. `read` is the result of
+   * reloading the certificates.
    */
   keep(read: Outcome<TlsOptions>): void {
     try {
       if (!read.ok) throw read.error;
       this.#use(read.value);
     } catch (error) {
-      // The files of a certificate and its key may not match for a moment, while an operator replaces them one by one.
+      // The certificate and key files may briefly not match while an operator replaces them one at a time.
       const { message } = asChaosError(error, 'tls');
       this.#notices.notice(`goes on with the earlier certificates: ${message}`, 'bad-certificate');
     }
@@ -68,7 +65,10 @@ export class Certificates {
   }
 }
 
-/** Formats a duration for a notice, in whole days or hours. A notice is repeated when its text changes, and so at most once per hour or day. */
+/**
+ * Formats a duration for a notice, in whole days or hours. A notice is repeated only when its text changes, so this limits it to once per day or
+ * hour.
+ */
 function shownTime(ms: number): string {
   const [count, unit] = ms < 2 * dayMs ? [Math.floor(ms / hourMs), 'hour'] : [Math.floor(ms / dayMs), 'day'];
   if (count === 0) return 'less than an hour';

@@ -6,12 +6,12 @@ import { isCatchingUp, snapshotOf } from './protocol/snapshots.ts';
 import type { State } from './protocol/state.ts';
 import type { SnapshotStore } from './snapshot-store.ts';
 
-/** The factor by which the log may exceed its usual length while a follower catches up. Until then, this node takes no new snapshot. */
+/** The factor by which the log may exceed its usual length while a follower is catching up. Snapshots are postponed until this limit is reached. */
 const mostGrowth = 4;
 
 /**
- * Takes a snapshot of the application when the log has grown enough. Each follower does so earlier than the leader, at a random moment. Otherwise all
- * nodes would be busy with snapshots at the same time, because they have the same log.
+ * Snapshots the application once the log has grown enough. Each follower does so at a random point before the leader would. Without this jitter, all
+ * nodes would be busy taking snapshots at the same time, because they have the same log.
  */
 export class Compactor {
   readonly #settings: Pick<DriverSettings, 'snapshotEvery' | 'snapshotBytes'>;
@@ -19,7 +19,7 @@ export class Compactor {
   readonly #snapshots: SnapshotStore;
   readonly #random: Random;
   #bytesSinceSnapshot = 0;
-  /** The log length at which this node takes its next snapshot as a follower, as a fraction of the length at which a leader takes one. */
+  /** The log length that triggers this node's next snapshot as a follower, as a fraction of the leader's threshold. */
   #followersGrowth: number;
 
   constructor(settings: DriverSettings, random: Random, application: ApplicationQueue, snapshots: SnapshotStore) {
@@ -38,16 +38,16 @@ export class Compactor {
     this.#bytesSinceSnapshot += bytes;
   }
 
-  /** Takes a snapshot if it is due. `stored` is called once it is durable. */
+  /** Takes a snapshot if one is due. Calls `stored` once the snapshot is durable. */
   compact(state: State, stored: (snapshot: SnapshotMeta) => void): void {
     const { snapshotEvery, snapshotBytes } = this.#settings;
     if (snapshotEvery === null || this.#application.paused || this.#snapshots.saving) return;
     const entries = state.commitIndex - (state.snapshot?.index ?? 0);
     const growth = Math.max(entries / snapshotEvery, this.#bytesSinceSnapshot / snapshotBytes);
-    // The log length at which this node takes a snapshot, as a fraction of the configured length.
+    // This node's snapshot threshold, as a fraction of the configured log length.
     const usual = state.role.name === 'leader' ? 1 : this.#followersGrowth;
     if (growth < usual) return;
-    // No new snapshot is taken while one is being sent to a follower, because the log must keep the entries after that one.
+    // Do not take a new snapshot while one is being sent to a follower, because the log must keep the entries that follow the snapshot being sent.
     if (growth < mostGrowth && (isCatchingUp(state) || this.#snapshots.sends)) return;
     const snapshot = snapshotOf(state);
     if (snapshot === null) return;

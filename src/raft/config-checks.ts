@@ -34,7 +34,7 @@ const configKeys = [
   'onLeaderChange',
 ] as const satisfies readonly (keyof RaftConfig)[];
 
-/** A valid configuration with the defaults of all missing options, without the functions. */
+/** A validated configuration with defaults filled in and function-valued options omitted. */
 export interface CheckedConfig {
   readonly addresses: Readonly<Record<NodeId, string>>;
   readonly self: NodeId;
@@ -52,7 +52,7 @@ export interface CheckedConfig {
   readonly seed: number | null;
 }
 
-/** Checks the configuration of a node and adds the defaults. Throws `bad-config` if anything is invalid. */
+/** Validates a node's configuration and fills in the defaults. Throws `bad-config` if anything is invalid. */
 export function checkedConfig(config: RaftConfig): CheckedConfig {
   checkKeys('the configuration', config, configKeys);
   const { path, clusterId = 'raft', join = false, requestTimeoutMs = 10_000 } = config;
@@ -81,7 +81,7 @@ export function checkedConfig(config: RaftConfig): CheckedConfig {
   };
 }
 
-/** Checks names and addresses of members. `where` is the name of the option that contains them. */
+/** Validates member names and addresses. `where` names the option they came from. */
 function checkMembers(...groups: readonly (readonly [where: string, Readonly<Record<NodeId, string>>])[]): void {
   const names = new Set<NodeId>();
   const at = new Map<string, NodeId>();
@@ -141,7 +141,7 @@ export function checkTimeout(where: string, timeoutMs: number): void {
   check(isNumber(timeoutMs) && timeoutMs > 0, where, timeoutMs, 'Give a number of milliseconds above 0.');
 }
 
-/** Throws unless `name` is a valid name. An empty name is invalid, because the log stores "no vote" as an empty name. */
+/** Throws if `name` is invalid. An empty name is invalid because the log uses it to encode "no vote". */
 export function checkName(where: string, name: string): void {
   const isName = typeof name === 'string' && /^[^\p{C}]{1,255}$/u.test(name);
   check(isName, where, name, 'Names have 1 to 255 characters, none of them a control character.');
@@ -197,7 +197,7 @@ function checkedTiming(params: Partial<Timing> = {}): Timing {
   return { electionTimeoutMs: [low, high], heartbeatIntervalMs: heartbeatMs };
 }
 
-/** The maximum election time-out in milliseconds. It is the longest delay of a timer, about 25 days. */
+/** The maximum election timeout in milliseconds. This is the longest delay that a timer supports, about 25 days. */
 const longestElectionMs = 0x7fff_ffff;
 
 function checkedDrift(drift: number | null, { electionTimeoutMs: [low], heartbeatIntervalMs }: Timing): number | null {
@@ -241,7 +241,7 @@ function checkStateMachine(machine: AnyStateMachine | undefined): void {
   }
 }
 
-/** Returns the certificates, or throws if they are invalid. If `tls` is a function, it is called to read them. */
+/** Returns the certificates, or throws if they are invalid. If `tls` is a function, it is called to load them. */
 export function checkedTls(tls: NonNullable<RaftConfig['tls']>): TlsOptions {
   const options = typeof tls === 'function' ? tls() : tls;
   for (const name of tlsKeys) {
@@ -251,7 +251,7 @@ export function checkedTls(tls: NonNullable<RaftConfig['tls']>): TlsOptions {
   return options;
 }
 
-/** Refuses unknown keys. A misspelled option would have no effect otherwise, and nobody would notice. */
+/** Rejects unknown keys. Otherwise a misspelled option would be silently ignored. */
 export function checkKeys(where: string, given: object, known: readonly string[]): void {
   if (typeof given !== 'object' || given === null || Array.isArray(given)) {
     throw badConfig(where, shown(given), `Give an object with ${known.join(', ')}.`);

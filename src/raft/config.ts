@@ -7,95 +7,92 @@ import type { Timing } from './timers.ts';
 
 export interface RaftConfig<Result = unknown> {
   /**
-   * The initial members of the cluster, the same on all of them: a list of addresses `host:port`, or an object of names and
-   * addresses. A node with `join` needs to name only itself. The names are stored at the first start, and later changes here
-   * have no effect.
+   * The cluster's initial members, as either a list of `host:port` addresses or an object that maps names to addresses. Must be the same on all
+   * initial members. A node with `join` set only needs to list itself. The names are persisted on first start, so changing them here later has no
+   * effect.
    */
   readonly peers: readonly string[] | Readonly<Record<NodeId, string>>;
-  /** This node's name in `peers`, or its address if they have no names. */
+  /** This node's name in `peers`, or its address if `peers` is a list of addresses. */
   readonly self: NodeId;
   /**
-   * The directory of the log and the snapshots. It is created if it is missing. It belongs to this node for good, and only one
-   * process can use it at a time.
+   * The directory for the log and snapshots. It is created if it does not exist. It belongs to this node permanently, and only one process can use it
+   * at a time.
    */
   readonly path: string;
-  /** The time-outs, the same on all nodes. */
+  /** The timeouts. Must be the same on all nodes. */
   readonly params?: Partial<Timing>;
-  /** The name of the cluster, the same on all nodes. Nodes of other clusters are refused. */
+  /** The cluster name. Must be the same on all nodes. Connections from other clusters are rejected. */
   readonly clusterId?: string;
-  /** The address `host:port` at which this node listens, if it differs from the one that peers use. */
+  /** The `host:port` address to listen on, if it differs from the address that peers connect to. */
   readonly listen?: string;
   /**
-   * The address at which clients reach the application on this node, such as `http://10.0.0.1:8080`. `status` of the other
-   * nodes has it, for example to send a client to the leader. Up to 255 characters.
+   * The address at which clients can reach the application on this node, such as `http://10.0.0.1:8080`. Other nodes report it in `status`, which
+   * lets them redirect clients to the leader, for example. At most 255 characters.
    */
   readonly clientAddress?: string;
-  /** Whether this node joins a running cluster. Call `changeMembership` on one of the cluster's nodes to add it. */
+  /** Whether this node is joining an existing cluster. To add it, call `changeMembership` on one of the cluster's nodes. */
   readonly join?: boolean;
   /**
-   * Applies the messages. Without a state machine, read them from `deliveries`. The log then grows until `trim` is called.
+   * The state machine that applies messages. If omitted, read messages from `deliveries` instead; in that case, the log grows until you call `trim`.
    */
   readonly stateMachine?: AnyStateMachine<Result>;
   /**
-   * Whether the protocol, its log and its connections run in a thread of their own. Then a busy event loop does not cost the node its leadership, but
-   * each request and its answer must pass between the threads. The default is false. Nodes with `ports` cannot have such a thread.
+   * Whether to run the protocol, log and connections in a separate thread. This keeps a busy event loop from costing the node its leadership, but
+   * every request and response must cross threads. Defaults to false. Cannot be combined with custom `ports`.
    */
   readonly thread?: boolean;
-  /** The limits at which a snapshot replaces the log, and the part of the log that stays in memory. Null: no snapshots are taken. */
+  /** Controls when the log is compacted into a snapshot and how much of it stays in memory. Set to null to disable snapshots. */
   readonly compaction?: Compaction | null;
-  /** The default time-out of requests: 10 seconds unless given. */
+  /** The default request timeout in milliseconds. Defaults to 10 seconds. */
   readonly requestTimeoutMs?: number;
   /**
-   * Mutual TLS between the peers. The certificate of each node must contain its name. A function is called again every 10
-   * seconds, so that renewed certificates are used without a restart: it may read files, and must return at once.
+   * Enables mutual TLS between peers. Each node's certificate must contain the node's name. If this is a function, it is called every 10 seconds so
+   * that renewed certificates take effect without a restart. The function may read files, but must return promptly.
    */
   readonly tls?: TlsOptions | (() => TlsOptions);
   /**
-   * The maximum difference in speed between the clocks of any two nodes, as a fraction such as 0.1. If it is given, the leader serves reads
-   * without asking other nodes. This also assumes that no process is paused without noticing it. It must be the same on all nodes. Null,
-   * the default: reads are linearizable whatever the clocks do.
+   * The maximum clock rate difference between any two nodes, as a fraction such as 0.1. If set, the leader serves reads under a lease, without
+   * contacting other nodes. Leases also assume that a process is never paused without noticing. Must be the same on all nodes. With the default,
+   * null, reads are linearizable regardless of clock behavior.
    */
   readonly leaseClockDrift?: number | null;
   /**
-   * The seed of the random election time-outs, an unsigned 32-bit integer. It makes tests reproducible. Nodes may share it, because their
-   * names and the number of the start are added to it.
+   * The seed for randomized election timeouts, as an unsigned 32-bit integer. Use it to make tests reproducible. Nodes may share a seed, because each
+   * mixes in its name and boot count.
    */
   readonly seed?: number;
-  /**
-   * Receives notices for an operator, such as a refused peer. `what` is a text for people. Use the code of the notice for
-   * alerts.
-   */
+  /** Receives operator notices, such as a rejected peer connection. `what` is a human-readable message. Base alerts on the notice's code instead. */
   readonly onNotice?: (what: string, notice: Notice) => void;
   /**
-   * Called when the node has stopped because its disk failed, an invariant broke or the state machine threw. The error has a `code` and a
-   * `remedy`. Without this function, the process gets a warning. It also gets one if a callback throws.
+   * Called when the node has stopped because its disk failed, an invariant was violated or the state machine threw. The error has a `code` and a
+   * `remedy`. If this callback is not set, a process warning is emitted instead. A warning is also emitted if any callback throws.
    */
   readonly onFailure?: (error: ChaosError) => void;
-  /** Called soon after the leader or the term has changed on this node. The leader is null while this node knows none. */
+  /** Called shortly after this node sees a new leader or term. The leader is null if this node does not know of one. */
   readonly onLeaderChange?: (change: LeaderChange) => void;
 }
 
-/** The limits at which a node takes a snapshot, and the number of log entries that it keeps in memory afterwards. */
+/** Controls when a node takes a snapshot and how many log entries it keeps in memory afterward. */
 export interface Compaction {
   /** The number of log entries after which a node takes a snapshot. */
   readonly snapshotEvery: number;
-  /** The number of bytes of messages after which a node takes a snapshot, even if there are few entries. The default is 64 MiB. */
+  /** The total message size, in bytes, that triggers a snapshot even if there are only a few entries. Defaults to 64 MiB. */
   readonly snapshotBytes?: number;
   /**
-   * The number of entries before the snapshot that stay in memory, for followers that are slightly behind. Ten times as
-   * many stay for a follower that answers but is further behind.
+   * The number of entries to keep in memory after a snapshot has covered them, for followers that are slightly behind. Ten times as many are kept for
+   * a follower that is responsive but further behind.
    */
   readonly keptEntries: number;
-  /** The maximum size of the messages in the entries that stay in memory, in bytes: 64 MiB by default. */
+  /** The maximum total size of the messages in the entries kept in memory, in bytes. Defaults to 64 MiB. */
   readonly keptBytes?: number;
 }
 
 export const defaultCompaction: Compaction = { snapshotEvery: 50_000, keptEntries: 5_000 };
 
 export interface Notice {
-  /** The kind of the notice. Codes stay the same in later versions. */
+  /** The kind of notice. Codes are stable across versions. */
   readonly code: NoticeCode;
-  /** The number of events that this notice covers. Frequent events of the same kind are combined. */
+  /** The number of events that this notice covers. Frequent events of the same kind are coalesced. */
   readonly count: number;
 }
 
@@ -104,14 +101,14 @@ export interface LeaderChange {
   readonly leader: NodeId | null;
 }
 
-/** The names and addresses of the members. `voters` elect leaders and commit messages, `learners` only receive the log. */
+/** The members' names and addresses. `voters` elect leaders and commit messages; `learners` only receive the log. */
 export interface Membership {
   readonly voters: Readonly<Record<NodeId, string>>;
   readonly learners?: Readonly<Record<NodeId, string>>;
 }
 
 export interface StopOptions {
-  /** Whether to wait for requests in progress, and to transfer the leadership. The default is true. */
+  /** Whether to wait for in-flight requests and transfer leadership before stopping. Defaults to true. */
   readonly handOver?: boolean;
 }
 
@@ -121,45 +118,44 @@ export interface StopOptions {
  */
 export interface StateMachine<Result = unknown> {
   /**
-   * Applies a message. It is called once for each message, in order, and must not return a promise. The result goes to the
-   * caller of `apply` of `Raft` or of a session, if the message was broadcast on this node.
+   * Applies a message. Called once per message, in order. Must not return a promise. If the message was broadcast on this node, the result is
+   * returned to the caller of `Raft.apply` or `Session.apply`.
    */
   apply(message: DeliveredMessage): Result;
-  /** Returns the whole state. The bytes must not change afterwards. */
+  /** Returns the entire state. The returned bytes must not be modified afterward. */
   snapshot(): Uint8Array;
-  /** Replaces the state by a snapshot, which was taken on any node after the message at `position`. */
+  /** Replaces the state with a snapshot taken after the message at `position`. The snapshot may come from any node. */
   restore(snapshot: Uint8Array, position: number): void;
 }
 
 export type AnyStateMachine<Result = unknown> = StateMachine<Result> | StreamedStateMachine<Result>;
 
 /**
- * Like `StateMachine`, but snapshots are written and read in pieces while the node works. This is for a state that does not
- * fit into memory twice, or that has its own disk.
+ * Like `StateMachine`, but snapshots are streamed in chunks while the node keeps running. Use this if two copies of the state would not fit in
+ * memory, or if the state has its own on-disk storage.
  */
 export interface StreamedStateMachine<Result = unknown> {
   apply(message: DeliveredMessage): Result;
   /**
-   * Returns the state at the time of this call, in pieces of any length. Messages are applied while the pieces are read, and
-   * must not change them. Copy the data that they change, or use a read transaction of the database.
+   * Returns the state as of this call, in chunks of any size. Messages continue to be applied while the chunks are read, and must not affect them.
+   * Copy data before modifying it, or use a database read transaction.
    */
   snapshot(): AsyncIterable<Uint8Array>;
-  /** Like `restore` of `StateMachine`. No message is applied before the promise resolves. */
+  /** Like `StateMachine.restore`. No messages are applied until the promise resolves. */
   restoreFrom(pieces: AsyncIterable<Uint8Array>, position: number): Promise<void>;
   /**
-   * For a state with its own disk: returns the position of the last message in it, or 0. It is called when the node starts, and
-   * earlier messages are not applied again. The node stops with `other-cluster` if the cluster has fewer messages, or another
-   * log.
+   * For a state machine with its own on-disk storage, returns the position of the last stored message, or 0 if there is none. Called at startup;
+   * messages up to that position are not reapplied. The node stops with `other-cluster` if the cluster has fewer messages or a different log.
    */
   storedPosition?(): number | StoredPosition;
 }
 
-/** The position of the last message in the state of a state machine that has its own disk. */
+/** The position of the last message that a state machine has persisted in its own storage. */
 export interface StoredPosition {
   readonly position: number;
   /**
-   * The `logId` of `status` at the time when the message was stored; null if unknown. With it, the node always recognizes a position of
-   * another cluster.
+   * The `logId` that `status` reported when the message was stored, or null if unknown. It lets the node reliably detect a position that belongs to a
+   * different cluster.
    */
   readonly logId: number | null;
 }

@@ -3,13 +3,13 @@ import type { StoredPosition } from './config.ts';
 import { otherCluster, RaftError } from './errors.ts';
 import type { MemberPort } from './local-member.ts';
 
-/** The pause in milliseconds before this node asks again how many messages the cluster has committed. */
+/** The delay before retrying the query for the cluster's committed message count, in milliseconds. */
 const retryMs = 1000;
 
 /**
- * Compares the application's database with the cluster, once this node knows the cluster's state. Returns an error if the database has messages that
- * the cluster lacks. The same number of later messages would otherwise never reach the database. Returns null if there is no such problem, or if the
- * node stops before.
+ * Checks the application's database against the cluster once this node knows the cluster's state. Returns an error if the database contains messages
+ * that the cluster lacks. If this went undetected, an equal number of new messages would be skipped and never reach the database. Returns null if
+ * there is no mismatch, or if the node stops first.
  */
 export async function databaseMismatch(
   clock: Clock,

@@ -5,18 +5,18 @@ import { Sequence } from './protocol/sequence.ts';
 import { Waiters } from './waiters.ts';
 
 export interface DeliveredMessage {
-  /** The number of the message, which is the same on all nodes. Messages are numbered from 1 without gaps. */
+  /** The message's position, which is the same on all nodes. Positions start at 1 and have no gaps. */
   readonly position: number;
   readonly payload: Uint8Array;
 }
 
 type Result = IteratorResult<DeliveredMessage, undefined>;
 
-/** The delivered messages that are still in memory, for readers that iterate over them at their own pace. */
+/** Holds the delivered messages that are still in memory, so readers can iterate over them at their own pace. */
 export class Deliveries {
   /** The delivered messages that are still in memory, by position. */
   #kept: Sequence<Delivery> = Sequence.of(1);
-  /** The readers that wait for the next message. */
+  /** The readers waiting for the next message. */
   readonly #waiters: Waiters;
   #ended: RaftError | null = null;
 
@@ -53,8 +53,8 @@ export class Deliveries {
   }
 
   /**
-   * Iterates over the messages from position `from` on. This is not a generator, because the `return` of a generator would wait until the
-   * next message arrives.
+   * Iterates over the messages starting at position `from`. This is not a generator, because a generator's `return` would not take effect until the
+   * next message arrived.
    */
   from(from: number, signal: AbortSignal | null): AsyncIterableIterator<DeliveredMessage> {
     let position = from;
@@ -92,7 +92,7 @@ export class Deliveries {
     };
   }
 
-  /** The message at this position; null if it was not delivered yet. Throws if this node cannot deliver it any more. */
+  /** Returns the message at this position, or null if it has not been delivered yet. Throws if this node can no longer deliver it. */
   #read(position: number): DeliveredMessage | null {
     if (position > this.#kept.last) {
       if (this.#ended !== null) throw this.#ended;

@@ -17,10 +17,10 @@ interface Call extends Omit<HangingCall, 'forMs'> {
 
 type Watch = <T>(operation: string, path: string, done: Callback<T>) => Callback<T>;
 
-/** The duration in milliseconds after which a disk call counts as hanging. */
+/** How long a disk call may take before it counts as hung, in milliseconds. */
 const hangingMs = 5000;
 
-/** Measures all disk calls, to notice a disk that hangs without an error. */
+/** Times every disk call in order to detect a disk that hangs without reporting an error. */
 export class DiskWatch {
   /** The wrapped disk. Calls must go through it to be measured. */
   readonly disk: Disk;
@@ -32,7 +32,9 @@ export class DiskWatch {
   #timer: Timer | null = null;
   #writes = 0;
   #writesMs = 0;
-  /** The hanging call that was reported last, and `nextMs`, its age in milliseconds at which it is reported again. Null if no call hangs. */
+  /**
+   * The most recently reported hung call, or null if no call is hung. `nextMs` is the age, in milliseconds, at which the call will be reported again.
+   */
   #told: { readonly call: Call; readonly nextMs: number } | null = null;
 
   constructor(clock: Clock, disk: Disk, tell: (what: string, code: NoticeCode) => void) {
@@ -51,13 +53,13 @@ export class DiskWatch {
     return this.#writesMs;
   }
 
-  /** The age of the oldest call in progress; 0 if there is none. */
+  /** The age of the oldest call in progress, or 0 if there is none. */
   get waitingMs(): number {
     const [oldest] = this.#underWay;
     return oldest === undefined ? 0 : this.#ageMs(oldest);
   }
 
-  /** The oldest call in progress if the disk hangs; else null. */
+  /** The oldest call in progress if the disk is hung, otherwise null. */
   get hanging(): HangingCall | null {
     const [oldest] = this.#underWay;
     if (oldest === undefined) return null;
@@ -67,7 +69,7 @@ export class DiskWatch {
   }
 
   /**
-   * Waits for `closing`, which resolves when the files are closed. Rejects with `hanging-disk` as soon as the disk hangs, because `closing` may then
+   * Waits for `closing`, which resolves when the files are closed. Rejects with `hanging-disk` as soon as the disk hangs, because `closing` might
    * never settle.
    */
   unlessHanging(closing: Promise<void>): Promise<void> {
@@ -112,8 +114,8 @@ export class DiskWatch {
   #lookAfter(delayMs: number): void {
     this.#timer = this.#clock.setTimer(delayMs, () => {
       this.#timer = null;
-      // Hanging calls are looked for after the other events of this turn. If the process was paused, these events include the ends of calls, which
-      // would otherwise seem to hang.
+      // Defer the check until the other events in this turn have run. If the process was paused, those events include the completions of calls that
+      // would otherwise appear to be hung.
       this.#clock.soon(() => this.#look());
     });
   }

@@ -11,16 +11,16 @@ import type { Transport } from './transport/transport.ts';
 
 export interface DriverSettings {
   readonly config: ProtocolConfig;
-  /** The number of starts of this node, including this one. It makes request ids unique. */
+  /** The number of times this node has started, including this time. Used to make request IDs unique. */
   readonly boot: number;
   /** Whether this node had a committed entry in its log before this start. */
   readonly hasLog: boolean;
   readonly timing: Timing;
-  /** The number of committed entries after which the node takes a snapshot. Null if it never does. */
+  /** The number of committed entries after which the node takes a snapshot. Null disables snapshots. */
   readonly snapshotEvery: number | null;
-  /** The number of bytes of messages after which the node takes a snapshot, even if there are few entries. */
+  /** The total message size, in bytes, that triggers a snapshot even if there are only a few entries. */
   readonly snapshotBytes: number;
-  /** The maximum length of the pieces in which a snapshot is sent. The first pieces have the length `chunkBytes` of `config`, and later ones grow. */
+  /** The maximum chunk size for sending a snapshot, in bytes. Chunks start at `config.chunkBytes` and grow up to this limit. */
   readonly mostChunkBytes: number;
 }
 
@@ -29,14 +29,14 @@ export interface DriverPorts {
   readonly random: Random;
   readonly storage: Storage;
   readonly transport: Transport;
-  /** Replaces the step function of the protocol. Tests use this to plant a bug. */
+  /** Overrides the protocol's step function. Tests use this to plant a bug. */
   readonly step?: Step;
 }
 
 export interface DriverEvents {
   /** A notice for an operator. `count` is the number of events that it covers. */
   noticed(what: string, code: NoticeCode, count: number): void;
-  /** The node has stopped, because its disk failed or an invariant broke. */
+  /** The node has stopped because its disk failed or an invariant was violated. */
   failed(error: ChaosError): void;
   readonly trace: DriverTrace | null;
 }

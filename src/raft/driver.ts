@@ -21,7 +21,7 @@ import type { Recovered } from './storage/storage.ts';
 import { Timers } from './timers.ts';
 import { type Place, WaitingRequests } from './waiting-requests.ts';
 
-/** Runs the protocol on real or simulated ports: collects its events and performs its effects. */
+/** Runs the protocol on real or simulated ports by feeding it events and performing its effects. */
 export class RaftDriver {
   readonly #settings: DriverSettings;
   readonly #ports: DriverPorts;
@@ -35,15 +35,15 @@ export class RaftDriver {
   readonly #effects = new HeldEffects((effect) => this.#perform(effect));
   readonly #inbox: Event[] = [];
   readonly #asked = new AskedRequests();
-  /** The ids of requests whose callers no longer wait. */
+  /** The IDs of requests whose callers have stopped waiting. */
   readonly #givenUp: number[] = [];
   readonly #notices: Notices;
   #state: State | null = null;
   #backoff: ElectionBackoff | null = null;
   #turnIsDue = false;
-  /** Whether the first entry of the log is committed on this node. The id of the log is known from then on. */
+  /** Whether the first log entry is committed on this node. Once it is, the log ID is known. */
   #hasLog: boolean;
-  /** The callers of `stop`, which wait until the storage is closed. */
+  /** The callers of `stop` that are waiting for the storage to close. */
   readonly #closing: Callback<void>[] = [];
   #closed: Outcome<void> | null = null;
   #stopped = false;
@@ -68,7 +68,7 @@ export class RaftDriver {
     this.#compactor = new Compactor(settings, ports.random, this.#application, this.#snapshots);
   }
 
-  /** Reads the storage, starts the transport, and then takes part in the protocol. */
+  /** Recovers state from storage, starts the transport, and then begins running the protocol. */
   start(done: Callback<void>): void {
     const storageEvents = {
       durable: (write: number) => this.#onDurable(write),
@@ -77,7 +77,7 @@ export class RaftDriver {
     const started = (outcome: Outcome<void>): void => {
       if (outcome.ok && this.#stopped) done(failure(stoppedError(null, false)));
       else if (outcome.ok) done(outcome);
-      // Closes storage and transport before it reports the failure.
+      // Close the storage and transport before reporting the failure.
       else this.stop(() => done(outcome));
     };
     this.#ports.storage.open(storageEvents, (opened) => {
@@ -86,7 +86,7 @@ export class RaftDriver {
     });
   }
 
-  /** The state of the protocol; null until the node has started. */
+  /** The protocol state, or null until the node has started. */
   get state(): State | null {
     return this.#state;
   }
@@ -95,12 +95,12 @@ export class RaftDriver {
     return this.#snapshots.times;
   }
 
-  /** The data of a stored snapshot. Throws `no-snapshot` if newer ones have replaced it. */
+  /** Streams a stored snapshot's data. Throws `no-snapshot` if newer snapshots have replaced it. */
   snapshotPieces(index: number): AsyncIterable<Uint8Array> {
     return this.#snapshots.source(index).pieces();
   }
 
-  /** Sends a request to the leader. Calls `done` with the place of the request in the log once it is committed, or with a RaftError. */
+  /** Sends a request to the leader. Calls `done` with the request's place in the log once it is committed, or with a `RaftError`. */
   request(request: Request, timeoutMs: number, done: Callback<Place>): void {
     const error = request.type === 'broadcast' ? lengthError(request.payload) : null;
     if (error !== null) {
@@ -112,20 +112,20 @@ export class RaftDriver {
   }
 
   /**
-   * Calls `done` once this node has delivered every message that was committed on any node when this was called. A read of the
-   * local state in `done` is linearizable. The errors are those of `request`.
+   * Calls `done` once this node has delivered every message that was committed on any node at the time of the call. Reading local state in `done` is
+   * linearizable. Fails with the same errors as `request`.
    */
   readBarrier(timeoutMs: number, done: Callback<Place>): void {
     this.#waiting.addRead(timeoutMs, done);
     this.#turnSoon();
   }
 
-  /** Stops at once, like a crash: writes that are not durable may be lost. Waiting requests end with `stopped`. */
+  /** Stops immediately, as in a crash: writes that are not yet durable may be lost. Pending requests fail with `stopped`. */
   stop(done: Callback<void> = () => {}): void {
     this.#end(null, done);
   }
 
-  /** Stops the node. `failure` is the reason, or null if the user of the node stops it. */
+  /** Stops the node. `failure` is the cause, or null if the user requested the stop. */
   #end(failure: ChaosError | null, done: Callback<void> = () => {}): void {
     this.#closing.push(done);
     if (this.#stopped) {
@@ -198,8 +198,8 @@ export class RaftDriver {
   }
 
   /**
-   * Puts a time-out before the other events that wait in this turn of the event loop. So a message from the leader that has arrived in the same turn
-   * can still reset the timer.
+   * Queues a timeout ahead of the other events pending in this event loop turn, so that a leader's message from the same turn can still reset the
+   * timer.
    */
   #onTimeout(event: Event): void {
     this.#inbox.unshift(event);
@@ -211,7 +211,7 @@ export class RaftDriver {
     this.#turnSoon();
   }
 
-  /** Makes the node handle all events of this turn of the event loop together. That needs fewer writes and messages than handling each alone. */
+  /** Schedules a single step for all events in this event loop turn. Batching takes fewer writes and messages than handling each event separately. */
   #turnSoon(): void {
     if (this.#turnIsDue || this.#state === null || this.#stopped) return;
     this.#turnIsDue = true;
@@ -235,7 +235,7 @@ export class RaftDriver {
       this.#events.trace?.stepped(before, state, events, effects);
       if (!this.#hasLog && state.commitIndex > 0) this.#joinLog(state);
       this.#effects.take(effects);
-      // If the step has committed a change of the members, the removed members are disconnected now. They have already got their answers.
+      // If the step committed a membership change, disconnect the removed members. Their responses have already been sent.
       if (state.configurations.length < before.configurations.length) this.#keepPeers(state);
       for (const event of events) if (isStoredOfLeader(event)) this.#snapshots.release();
       if (!this.#stopped) this.#compactor.compact(state, (snapshot) => this.#stored(snapshot, 'here'));
@@ -271,8 +271,7 @@ export class RaftDriver {
         this.#ports.storage.append(effect.write);
         return;
       case 'send':
-        // The answer `snapshot-taken` makes the leader send the next piece of a snapshot. So it waits until the disk has stored most of the earlier
-        // pieces.
+        // A `snapshot-taken` response prompts the leader to send the next snapshot chunk, so delay it until most of the earlier chunks are on disk.
         if (effect.message.kind !== 'snapshot-taken') this.#ports.transport.send(effect.to, effect.message);
         else this.#snapshots.whenFewWait(() => this.#ports.transport.send(effect.to, effect.message));
         return;
@@ -293,7 +292,7 @@ export class RaftDriver {
         return;
       case 'store-snapshot':
         this.#snapshots.receive(effect, () => {
-          // The stored snapshot must not be deleted until the protocol has decided whether the application restores it.
+          // Keep the stored snapshot until the protocol has decided whether the application should restore it.
           this.#snapshots.hold();
           this.#stored(effect.snapshot, 'leader');
         });
@@ -342,7 +341,7 @@ export class RaftDriver {
     });
   }
 
-  /** Stops the node, and tells its user why. */
+  /** Stops the node and reports the cause to the user. */
   fail(error: ChaosError): void {
     if (this.#stopped) return;
     this.#end(error);
@@ -366,7 +365,7 @@ function otherLogError(): ChaosError {
   });
 }
 
-/** Converts a step function that takes one event into one that takes several. */
+/** Adapts a single-event step function to accept a batch of events. */
 function oneByOne(step: Step): typeof stepTogether {
   return (state, events) =>
     events.reduce<Transition>(

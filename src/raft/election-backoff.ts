@@ -4,22 +4,19 @@ import type { State } from './protocol/state.ts';
 import { termAt } from './protocol/step-context.ts';
 
 /**
- * The maximum number of times that the election time-outs are doubled. The limit is low, because elections also fail while a majority of the nodes is
- * down. When these nodes are back, an election must be quick.
+ * The maximum number of times that election timeouts are doubled. The limit is low because elections also fail while a majority is down, and a leader
+ * must be elected quickly once those nodes return.
  */
 const mostDoublings = 4;
-/**
- * The time for which a leader must keep working until lengthened election time-outs are halved again, as a multiple of the longest election time-out.
- */
+/** How long a leader must remain stable before the backed-off election timeouts are halved again, as a multiple of the maximum election timeout. */
 const provenTimeouts = 20;
 
 /**
- * Lengthens election time-outs if the nodes are too slow for them. Otherwise each election would be interrupted by the next
- * one. The time-outs double after each failed election. They are halved when a leader commits its first entry, and again
- * while it keeps working.
+ * Backs off election timeouts when the nodes are too slow to finish an election in time. Otherwise each election would be interrupted by the next.
+ * Timeouts double after each failed election. They are halved when a leader commits its first entry, and then periodically while it remains leader.
  *
- * An election counts as successful if this node has heard from its leader in time. If that leader disappears, it has crashed
- * or was cut off, and longer time-outs would not help.
+ * An election counts as successful if this node hears from the winner in time. If that leader later disappears, it has crashed or been partitioned,
+ * and longer timeouts would not help.
  */
 export class ElectionBackoff {
   readonly #clock: Clock;
@@ -27,16 +24,16 @@ export class ElectionBackoff {
   #doublings: number;
   #term: number;
   /**
-   * The state of the current term's leader, as this node has observed it:
+   * The status of the current term's leader, as observed by this node:
    * - `none`: this node has not heard from a leader.
-   * - `heard`: it heard from the leader before an election time-out had passed.
-   * - `late`: it heard from the leader only after an election time-out.
+   * - `heard`: it heard from the leader before an election timeout elapsed.
+   * - `late`: it heard from the leader only after an election timeout.
    * - `committed`: the leader has committed an entry.
    */
   #leader: 'none' | 'heard' | 'late' | 'committed';
-  /** Whether an election time-out has passed on this node since the current term began. */
+  /** Whether an election timeout has elapsed on this node since the current term began. */
   #isGivenUp = false;
-  /** The time in milliseconds when the election time-outs were last halved, or when the leader committed its first entry. */
+  /** When the election timeouts were last halved or the leader committed its first entry, in milliseconds. */
   #sinceMs = 0;
 
   constructor(clock: Clock, longestElectionMs: number, recovered: State) {
@@ -45,19 +42,19 @@ export class ElectionBackoff {
     const lastTerm = termAt(recovered, recovered.log.last);
     this.#term = recovered.term;
     this.#leader = lastTerm === recovered.term ? 'committed' : 'none';
-    // Terms without a log entry are terms whose elections have failed. All of them count as one failure, because this node may have been down during
-    // most of them.
+    // A term with no log entry indicates a failed election. Count all such terms as a single failure, because this node may have been down for most
+    // of them.
     this.#doublings = recovered.term > lastTerm + 1 ? 1 : 0;
   }
 
-  /** Adapts the election time-outs after a step of the protocol. `state` is the state after the step, and `events` are the events of the step. */
+  /** Adjusts the election timeouts after a protocol step. `state` is the resulting state, and `events` are the events that the step handled. */
   stepped(state: State, events: readonly Event[]): void {
     if (state.term > this.#term) this.#begin(state.term);
     else if (state.role.name !== 'leader' && events.some(isElectionTimeout)) this.#isGivenUp = true;
     this.#hear(state);
     if (termAt(state, state.commitIndex) !== state.term) return;
     if (this.#leader !== 'committed') {
-      // The election time-outs are halved only once, because a successful election does not prove that even shorter ones are enough.
+      // Halve the timeouts only once, because a successful election does not prove that even shorter timeouts would suffice.
       this.#doublings = Math.max(0, this.#doublings - 1);
       this.#leader = 'committed';
       this.#sinceMs = nowMs(this.#clock);
@@ -67,14 +64,14 @@ export class ElectionBackoff {
     }
   }
 
-  /** The factor for an election time-out that begins now. */
+  /** Returns the multiplier for an election timeout that starts now. */
   factor({ role }: State): number {
-    // A pre-candidate interrupts no election, so its time-out need not be lengthened.
+    // A pre-candidate does not disrupt elections, so its timeout needs no backoff.
     const isShort = role.name === 'pre-candidate' || (role.name === 'follower' && this.#leader === 'heard');
     return isShort ? 1 : 1 << this.#doublings;
   }
 
-  /** Begins a new term, and with it a new election. Doubles the election time-outs if the election before has failed. */
+  /** Records the start of a new term and thus a new election. Doubles the election timeouts if the previous election failed. */
   #begin(term: number): void {
     const hasFailed = this.#leader === 'none' || this.#leader === 'late';
     if (hasFailed) this.#doublings = Math.min(mostDoublings, this.#doublings + 1);

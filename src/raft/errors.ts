@@ -2,14 +2,14 @@ import { ChaosError, recognizeCopies } from '../base/errors.ts';
 import type { Answer, AnswerCode } from './protocol/messages.ts';
 
 /**
- * An error of a request to the cluster. The codes are those of `AnswerCode`, and `timeout`, `stopped`, `overloaded`,
- * `too-large`, `bad-message`, `bad-config`, `compacted`, `result-unknown`, `removed`, `old-directory`, `other-cluster`.
+ * The error for a failed request to the cluster. Its code is either an `AnswerCode` or one of `timeout`, `stopped`, `overloaded`, `too-large`,
+ * `bad-message`, `bad-config`, `compacted`, `result-unknown`, `removed`, `old-directory` and `other-cluster`.
  */
 export class RaftError extends ChaosError {
   override readonly name = 'RaftError';
-  /** True if the request has no effect, now or later. Otherwise it may have taken effect, or may still do so. */
+  /** True if the request did not and will never take effect. If false, it may have taken effect or may still do so. */
   readonly definite: boolean;
-  /** The position of the committed message, for `result-unknown`; else null. */
+  /** The position of the committed message if the code is `result-unknown`, otherwise null. */
   readonly position: number | null;
 
   constructor(
@@ -24,14 +24,14 @@ export class RaftError extends ChaosError {
   }
 
   /**
-   * The HTTP status for a response: 503 if the request certainly has no effect, so that it may be sent again, 504 if it may have
-   * one, and 400 or 413 if the request itself is wrong. Express, Koa and Fastify use it by themselves.
+   * The HTTP status to respond with: 503 if the request definitely had no effect and is safe to retry, 504 if it may have taken effect, and 400 or
+   * 413 if the request itself is invalid. Express, Koa and Fastify use this property automatically.
    */
   get statusCode(): number {
     return statusOfRefusals[this.code] ?? (this.definite ? 503 : 504);
   }
 
-  /** A copy of this error that is not `definite`, for a request that may have taken effect by an earlier attempt. */
+  /** Returns a copy of this error with `definite` set to false. Used when an earlier attempt at the request may have taken effect. */
   indefinite(): RaftError {
     const { code, message, remedy, cause } = this;
     return new RaftError(code, message, false, { remedy, cause });
@@ -44,14 +44,14 @@ export class RaftError extends ChaosError {
 
 const statusOfRefusals: Readonly<Record<string, number>> = { 'bad-config': 400, 'bad-message': 400, 'too-large': 413 };
 
-/** The error of requests to a node that has stopped. `failure` is the reason, or null if its user has stopped it. */
+/** Creates the error for requests to a stopped node. `failure` is the cause, or null if the user stopped the node. */
 export function stoppedError(failure: ChaosError | null, definite: boolean): RaftError {
   if (failure === null) return new RaftError('stopped', 'the node was stopped', definite);
   const { message, remedy } = failure;
   return new RaftError('stopped', `the node has stopped: ${message}`, definite, { remedy, cause: failure });
 }
 
-/** The reason why the other members refuse this node for good: it was removed, or its directory is a copy or an old backup. */
+/** The reason the other members permanently reject this node: either it was removed, or its directory is a copy or an old backup. */
 export type Exclusion = 'removed' | 'old-directory';
 
 export function exclusionError(exclusion: Exclusion, definite: boolean): RaftError {
@@ -66,7 +66,7 @@ export function exclusionError(exclusion: Exclusion, definite: boolean): RaftErr
   });
 }
 
-/** The error if the application's database has messages that the cluster does not have. */
+/** Creates the error for an application database that contains messages the cluster does not have. */
 export function otherCluster(what: string): RaftError {
   const whose = "the application's database belongs to another cluster, or to an earlier state of this one";
   return new RaftError('other-cluster', `${whose}: ${what}`, true, {
@@ -97,13 +97,13 @@ export function errorOfAnswer(answer: Answer & { readonly ok: false }): RaftErro
   return new RaftError(answer.code, words[answer.code], answer.definite);
 }
 
-/** Copies a disk error for the user, and adds a general `remedy` if the error has none. */
+/** Copies a disk error for the user, adding a generic `remedy` if the error has none. */
 export function failedDisk(error: ChaosError): ChaosError {
   const { code, message, remedy = 'Make room on the disk or repair it. Then start the node again.' } = error;
   return new ChaosError(code, message, { remedy, cause: error });
 }
 
-/** The error for a state that the protocol excludes. Either this library has a bug, or the disk has lost synced data. */
+/** Creates the error for a state that the protocol should never reach. Either this library has a bug, or the disk has lost synced data. */
 export function brokenInvariant(thrown: unknown): ChaosError {
   return new ChaosError('broken-invariant', thrown instanceof Error ? thrown.message : String(thrown), {
     remedy:

@@ -3,16 +3,16 @@ import type { Configuration, NodeId } from './protocol/messages.ts';
 import { leaderOf, type State } from './protocol/state.ts';
 
 /**
- * A change of the cluster, such as a new leader, that a node can recognize in its own state. So the node notices the change even if the answer to its
+ * A cluster change, such as a new leader, that a node can detect from its own state. This lets the node notice the change even if the response to its
  * request was lost.
  */
 export interface Goal {
   readonly isReached: (state: State) => boolean;
-  /** Whether the change is not done yet, but a later leader may still complete it. */
+  /** Whether the change is unfinished but could still be completed by a later leader. */
   readonly isOpen: (state: State) => boolean;
-  /** Whether a successful answer to the request proves the change. If not, this node must also see the change in its own state. */
+  /** Whether a successful response is enough to prove that the change happened. If not, this node must also observe the change in its own state. */
   readonly isProvedByAnswer: boolean;
-  /** The text of the error if this node does not see the change in time, such as `n2 was not seen to lead`. */
+  /** The error message to use if this node does not observe the change in time, such as `n2 was not seen to lead`. */
   readonly missed: string;
 }
 
@@ -25,7 +25,7 @@ export function leadershipOf(node: NodeId): Goal {
   };
 }
 
-/** A change of the members as a goal. It is reached when the committed configuration has exactly these members. */
+/** Creates the goal for a membership change. The goal is reached when the committed configuration has exactly these members. */
 export function membershipOf(members: Configuration): Goal {
   const wanted = new Map(members.map((member) => [member.id, member]));
   return {

@@ -4,10 +4,10 @@ import { isRecord } from '../base/value-checks.ts';
 import type { AnyStateMachine, StoredPosition } from './config.ts';
 import type { DeliveredMessage } from './deliveries.ts';
 
-/** Calls the user's state machine, and adds the failed operation to its errors. */
+/** Calls the user's state machine and annotates its errors with the operation that failed. */
 export class GuardedMachine<Result> {
   readonly #machine: AnyStateMachine<Result>;
-  /** Restores a snapshot that arrives in pieces. Null if the state machine has only `restore`, which takes the whole snapshot. */
+  /** Restores a snapshot from a stream of chunks. Null if the state machine only implements `restore`, which accepts the whole snapshot at once. */
   readonly restoreFrom: ((pieces: AsyncIterable<Uint8Array>, position: number) => Promise<void>) | null;
 
   constructor(machine: AnyStateMachine<Result>) {
@@ -18,7 +18,7 @@ export class GuardedMachine<Result> {
         : null;
   }
 
-  /** The position of the last message that the state machine has on its own disk. It is 0 if there is none. */
+  /** Returns the position of the last message that the state machine has persisted in its own storage, or position 0 if there is none. */
   storedPosition(): StoredPosition {
     const machine = this.#machine;
     if (!('restoreFrom' in machine) || machine.storedPosition === undefined) return { position: 0, logId: null };
@@ -92,8 +92,8 @@ async function finished<T>(what: () => string, call: () => Promise<T>): Promise<
 }
 
 /**
- * Throws if a method of the state machine has returned a promise. The node would otherwise consider the operation done too early, and the
- * types do not prevent this.
+ * Throws if a state machine method returned a promise. The types do not rule this out, and the node would otherwise treat the operation as complete
+ * too early.
  */
 function mustBeDone(what: () => string, returned: unknown): void {
   if (!(returned instanceof Promise)) return;

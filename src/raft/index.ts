@@ -1,6 +1,6 @@
-/** The Raft library. It needs neither Docker nor the harness. */
+/** The Raft library. It depends on neither Docker nor the harness. */
 
-/** The parts from which a node is built, such as disk, network and protocol. They are for users who bring their own storage or transport. */
+/** A node's building blocks, such as the disk, network and protocol. They are exported for users who supply their own storage or transport. */
 export type { Clock, Timer } from '../base/clock.ts';
 export type { DirectoryLock, Disk, DiskFile } from '../base/disk.ts';
 export type { Callback, Outcome } from '../base/errors.ts';

@@ -3,24 +3,20 @@ import { leaderOf, type State } from './protocol/state.ts';
 import type { Pause } from './retry.ts';
 import { Waiters } from './waiters.ts';
 
-/**
- * The number of waiting requests that are tried again every 50 ms while there is no news of a leader. If one of them succeeds, all others are tried
- * again.
- */
+/** The number of waiting requests to retry every 50 ms while the leader status is unchanged. If one of them succeeds, all the others are retried. */
 const probes = 10;
 const probeEveryMs = 50;
 
 /**
- * Holds back requests that found no leader to serve them. All of them are tried again when this node hears of a new leader, or can serve requests as
- * leader itself. A node does not hear when another leader becomes able to serve requests. So while it knows a leader, it tries a few requests again
- * at short intervals.
+ * Holds back requests that found no leader to serve them. They are all retried when this node learns of a new leader or becomes ready to serve
+ * requests as leader. A node is not notified when a remote leader becomes ready, so while it knows of a leader, it retries a few requests at short
+ * intervals as probes.
  */
 export class LeaderWait implements Pause {
   readonly #clock: Clock;
   readonly #waiters: Waiters;
   /**
-   * The number of times that this node has got news of a leader. A request compares the number before and after an attempt, to notice news that
-   * arrived during the attempt.
+   * Incremented whenever the leader status changes. A request compares the value before and after an attempt to detect changes during the attempt.
    */
   #news = 0;
   #isLed = false;
@@ -54,7 +50,7 @@ export class LeaderWait implements Pause {
     this.#release();
   }
 
-  /** Ends the wait of all requests, because the node stops. Their next attempt fails for that reason. */
+  /** Wakes all waiting requests because the node is stopping. Their next attempt will fail for that reason. */
   end(): void {
     this.#news++;
     this.#nextProbe?.cancel();
@@ -76,7 +72,9 @@ export class LeaderWait implements Pause {
   }
 }
 
-/** Whether a step of the protocol has brought news of a leader: a new leader, a new term, or that this node can now serve requests as leader. */
+/**
+ * Whether a protocol step changed the leader status: there is a new leader or a new term, or this node has become ready to serve requests as leader.
+ */
 function isNews(before: State, after: State): boolean {
   const leader = leaderOf(after);
   if (leader === null) return false;

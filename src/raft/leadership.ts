@@ -4,22 +4,25 @@ import type { AppliedMessage } from './local-application.ts';
 import type { NodeId } from './protocol/messages.ts';
 import { Waiters } from './waiters.ts';
 
-/** The time in which this node leads without a break. */
+/** An uninterrupted period during which this node is the leader. */
 export interface Leadership<Result = unknown> {
-  /** A number that is higher than that of all earlier leaders. Pass it on to other systems, so that they can refuse requests from earlier leaders. */
+  /**
+   * This leader's term, which is higher than that of any earlier leader. Pass it to other systems as a fencing token, so that they can reject
+   * requests from earlier leaders.
+   */
   readonly term: number;
-  /** Aborted as soon as this node knows that it no longer leads. */
+  /** Aborted as soon as this node learns that it is no longer the leader. */
   readonly signal: AbortSignal;
   /**
-   * Like `broadcast` of `Raft`, but for this leadership only: the message is never delivered after a message of a later leader. It is
-   * refused with `deposed` once another leader has taken over.
+   * Like `Raft.broadcast`, but scoped to this leadership: the message is never delivered after a later leader's message. Fails with `deposed` once
+   * another leader has taken over.
    */
   broadcast(payload: Uint8Array, timeoutMs?: number): Promise<number>;
-  /** Like `apply` of `Raft`, but for this leadership only: see `broadcast`. */
+  /** Like `Raft.apply`, but scoped to this leadership. See `broadcast`. */
   apply(payload: Uint8Array, timeoutMs?: number): Promise<AppliedMessage<Result>>;
 }
 
-/** The pause before another attempt to catch up with the log, in milliseconds. */
+/** The delay between attempts to catch up with the log, in milliseconds. */
 const readAgainMs = 100;
 
 interface Lead {
@@ -27,15 +30,15 @@ interface Lead {
   readonly controller: AbortController;
 }
 
-/** Runs the user's function `work` on this node while the node leads. */
+/** Runs the user's `work` function while this node is the leader. */
 export class LeaderWork {
   readonly #clock: Clock;
   readonly #self: NodeId;
   readonly #waiters: Waiters;
-  /** The present leadership of this node; null if another node leads or none. */
+  /** This node's current leadership, or null if it is not the leader. */
   #lead: Lead | null = null;
   #hasEnded = false;
-  /** The number of calls of the user's function `work` that have not ended. */
+  /** The number of `work` calls still running. */
   #running = 0;
 
   constructor(clock: Clock, self: NodeId) {
@@ -50,14 +53,17 @@ export class LeaderWork {
     this.#waiters.check();
   }
 
-  /** Aborts the signal that `work` has got, because the node stops. */
+  /** Aborts the signal passed to `work`, because the node is stopping. */
   end(): void {
     this.#hasEnded = true;
     this.#lead?.controller.abort();
     this.#waiters.check();
   }
 
-  /** Aborts the signal that `work` has got. Returns null if no work runs. Otherwise resolves once it has ended, at the latest after the time-out. */
+  /**
+   * Aborts the signal passed to `work`. Returns null if no work is running. Otherwise, returns a promise that resolves when the work finishes or the
+   * timeout expires.
+   */
   finish(timeoutMs: number): Promise<unknown> | null {
     this.end();
     return this.#running === 0
@@ -66,8 +72,8 @@ export class LeaderWork {
   }
 
   /**
-   * Calls `work` once in each leadership, and not before the last call has ended. `catchUp` waits until this node has applied everything
-   * that earlier leaders have committed. Resolves when the node stops, and rejects if `work` throws while this node leads.
+   * Calls `work` once each time this node becomes leader, but never before the previous call has finished. `catchUp` waits until this node has
+   * applied everything committed by earlier leaders. Resolves when the node stops, and rejects if `work` throws while this node is the leader.
    */
   async run(
     catchUp: () => Promise<unknown>,
@@ -94,10 +100,7 @@ export class LeaderWork {
     }
   }
 
-  /**
-   * Waits until this node has applied everything that earlier leaders have committed: repeats `catchUp` until it succeeds. Returns false if the
-   * leadership ends before.
-   */
+  /** Retries `catchUp` until this node has applied everything committed by earlier leaders. Returns false if the node loses leadership first. */
   async #hasCaughtUp(catchUp: () => Promise<unknown>, signal: AbortSignal): Promise<boolean> {
     while (!signal.aborted) {
       const isDone = await catchUp().then(

@@ -1,9 +1,9 @@
 import { RaftError } from './errors.ts';
 
-/** The memory of a request in addition to its message: timer, promise and the protocol's record. */
+/** The memory overhead per request, in bytes, excluding its message. Covers the timer, the promise and the protocol's record. */
 const requestBytes = 1024;
 
-/** The requests of this node's users that wait for an answer, and the approximate memory that they use. */
+/** Tracks this node's pending user requests and their approximate memory usage. */
 export class Load {
   readonly #maxBytes: number;
   #requests = 0;
@@ -22,8 +22,8 @@ export class Load {
   }
 
   /**
-   * Counts a request and its memory as load while `wait` lasts. Rejects with `overloaded` if the load would exceed the limit, unless this is the only
-   * request.
+   * Counts a request and its memory toward the load until `wait` settles. Rejects with `overloaded` if the load would exceed the limit, unless this
+   * is the only request.
    */
   async held<T>(messageBytes: number, wait: () => Promise<T>): Promise<T> {
     const bytes = requestBytes + messageBytes;

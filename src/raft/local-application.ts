@@ -7,34 +7,31 @@ import { GuardedMachine } from './guarded-machine.ts';
 import type { Delivery } from './protocol/events.ts';
 import { Waiters } from './waiters.ts';
 
-/** The result of a message on the node that broadcast it. */
+/** The result of applying a message on the node that broadcast it. */
 export interface AppliedMessage<Result> {
   readonly position: number;
-  /** The value that `apply` of this node's state machine returned. */
+  /** The value returned by the local state machine's `apply` method. */
   readonly result: Result;
 }
 
-/**
- * Passes the committed messages to the user of the node: to the state machine, to the readers of `deliveries`, and to callers that wait for
- * a message.
- */
+/** Hands committed messages to user code: the state machine, readers of `deliveries`, and callers waiting for a message. */
 export class LocalApplication<Result> implements Application {
   readonly deliveries: Deliveries;
   readonly restoreFrom?: NonNullable<Application['restoreFrom']>;
   readonly #clock: Clock;
   readonly #machine: GuardedMachine<Result> | null;
-  /** The callers that wait until a message is applied, or until `trim` is called. */
+  /** The callers waiting for a message to be applied or for `trim` to be called. */
   readonly #waiters: Waiters;
-  /** The position of the last message that the state machine had on its own disk when the node started. */
+  /** The position of the last message in the state machine's own storage at startup. */
   #stored: StoredPosition = { position: 0, logId: null };
-  /** The position up to which the user has called `trim`, because the messages are no longer needed. Only used without a state machine. */
+  /** The highest position passed to `trim`. The user no longer needs the messages up to this position. Used only when there is no state machine. */
   #trimmedPosition = 0;
   #ended: RaftError | null = null;
-  /** The unfinished calls of `resultOf`, oldest first. `after` is the position of this node when the call began. */
+  /** The pending `resultOf` calls, oldest first. `after` is this node's position when the call began. */
   readonly #calls = new Set<{ readonly after: number }>();
   /**
-   * The results of the state machine, by position of the message. They are kept from the beginning of the oldest unfinished call of `resultOf`,
-   * because a message may be applied before its caller learns its position.
+   * The state machine's results, keyed by message position. All results since the start of the oldest pending `resultOf` call are kept, because a
+   * message may be applied before its caller learns its position.
    */
   readonly #results = new Map<number, Result>();
 
@@ -51,7 +48,7 @@ export class LocalApplication<Result> implements Application {
     };
   }
 
-  /** The position of the last message that was applied here, or that a restored snapshot contains. */
+  /** The position of the last message applied on this node or covered by a restored snapshot. */
   get position(): number {
     return this.deliveries.position;
   }
@@ -60,7 +57,7 @@ export class LocalApplication<Result> implements Application {
     return this.#stored;
   }
 
-  /** Reads the position that the state machine has stored on its own disk. Called before any other method when the node starts. */
+  /** Reads the position that the state machine has persisted in its own storage. Called at startup, before any other method. */
   begin(): void {
     this.#stored = this.#machine?.storedPosition() ?? this.#stored;
   }
@@ -86,8 +83,7 @@ export class LocalApplication<Result> implements Application {
   }
 
   snapshot(): Uint8Array | AsyncIterable<Uint8Array> | null {
-    // No snapshot is possible yet if the state machine has a disk of its own, and its state there contains later messages than this node has
-    // delivered.
+    // A snapshot cannot be taken while the state machine's own storage is ahead of the messages that this node has delivered.
     if (this.position < this.#stored.position) return null;
     return this.#machine?.snapshot(this.position) ?? this.#emptyOnceTrimmed(this.position);
   }
@@ -103,8 +99,8 @@ export class LocalApplication<Result> implements Application {
   }
 
   /**
-   * Yields an empty snapshot for a node without a state machine, whose state is in the user's own database. First waits until the user has called
-   * `trim` for the messages up to `position`, because the snapshot replaces this part of the log.
+   * Yields an empty snapshot for a node that has no state machine and keeps its state in the user's own database. Waits until the user has called
+   * `trim` up to `position`, because the snapshot replaces that part of the log.
    */
   async *#emptyOnceTrimmed(position: number): AsyncGenerator<Uint8Array> {
     await this.#waiters.until(() => this.#trimmedPosition >= position || null);
@@ -121,7 +117,7 @@ export class LocalApplication<Result> implements Application {
     this.#waiters.check();
   }
 
-  /** Resolves once the message at `position` was applied here, or a restored snapshot contains it. */
+  /** Resolves once the message at `position` has been applied on this node or is covered by a restored snapshot. */
   async applied(position: number, timeoutMs: number): Promise<void> {
     const look = () => {
       if (position <= this.position) return true;
@@ -136,7 +132,7 @@ export class LocalApplication<Result> implements Application {
     await this.#waiters.until(look, { timeoutMs, late });
   }
 
-  /** Broadcasts a message, and resolves to the result of the state machine. */
+  /** Broadcasts a message and resolves to the state machine's result. */
   async resultOf(
     broadcast: (timeoutMs: number) => Promise<number>,
     timeoutMs: number,
@@ -170,7 +166,7 @@ export class LocalApplication<Result> implements Application {
     }
   }
 
-  /** Ends the wait of all callers with this error, because no more messages will be delivered. */
+  /** Rejects all waiting callers with this error, because no more messages will be delivered. */
   end(error: RaftError): void {
     this.#ended ??= error;
     this.deliveries.end(error);

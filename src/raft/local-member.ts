@@ -24,52 +24,52 @@ import type { PeerTransport } from './transport/peer-transport.ts';
 import type { Place } from './waiting-requests.ts';
 
 /**
- * A member of the cluster without its application: the protocol with its log, its connections and its timers. It runs in the event loop of
- * the application, or in a thread of its own.
+ * The part of a cluster member that excludes the application: the protocol, log, connections and timers. It runs either on the application's event
+ * loop or in a separate thread.
  */
 export interface MemberPort {
-  /** Starts the node. Calls `begin` just before it reads the node's directory. */
+  /** Starts the node. Calls `begin` just before reading the node's directory. */
   start(begin: () => void): Promise<void>;
-  /** Checks that the node runs. Throws `stopped` if it does not. */
+  /** Throws `stopped` if the node is not running. */
   running(): void;
-  /** Sends a request to the leader, and again while no leader is found: see `retried`. */
+  /** Sends a request to the leader, retrying while there is none. See `retried`. */
   ask(request: Request, options: RequestOptions): Promise<Place>;
-  /** Resolves once the application has got every message that was committed on any node before. */
+  /** Resolves once the application has received every message that was committed on any node before this call. */
   read(timeoutMs: number): Promise<Place>;
-  /** Writes a backup to an empty or missing directory: see `backup` of `Raft`. */
+  /** Writes a backup to an empty or nonexistent directory. See `Raft.backup`. */
   backup(path: string, timeoutMs: number): Promise<Recovery>;
   transferLeadership(to: NodeId, timeoutMs: number): Promise<void>;
   changeMembership(members: Configuration, timeoutMs: number): Promise<void>;
-  /** The state of the node, without the application's position. Throws `stopped` if the node does not run. */
+  /** Returns the node's status, excluding the application's position. Throws `stopped` if the node is not running. */
   status(): Omit<RaftStatus, 'position'>;
   metrics(): MemberMetrics;
-  /** Checks the certificates and uses new ones: see `keep` of `Certificates`. */
+  /** Checks the certificates and switches to new ones, if any. See `Certificates.keep`. */
   keepCertificates(read: Outcome<TlsOptions>): void;
-  /** Stops the node, because its application cannot go on. */
+  /** Stops the node because its application cannot continue. */
   fail(error: ChaosError): void;
   stop(handOver: boolean): Promise<void>;
 }
 
-/** The events that a member reports to its application, apart from the messages. */
+/** The events, other than messages, that a member reports to its application. */
 export interface MemberEvents {
   noticed(what: string, code: NoticeCode, count: number): void;
   leaderChanged(change: LeaderChange): void;
-  /** Called when the log no longer has the entries up to `index`. */
+  /** Called when the entries up to `index` have been dropped from the log. */
   dropped(index: number): void;
   /** Called when the node has stopped, or could not start. No more messages will be delivered. */
   ended(error: RaftError): void;
-  /** Called after `ended`, if a failure has stopped the node. */
+  /** Called after `ended` if the node stopped because of a failure. */
   failed(error: ChaosError): void;
 }
 
 export interface MemberWorld {
   readonly ports: RaftPorts;
   readonly directory: string;
-  /** The network in `ports`, if it uses TLS with the certificates of the configuration; else null. */
+  /** The network in `ports` if it uses TLS with the configured certificates, otherwise null. */
   readonly secured: TlsNetwork | null;
 }
 
-/** A member whose protocol runs in the event loop of the application. */
+/** A member whose protocol runs on the application's event loop. */
 export class LocalMember implements MemberPort {
   readonly #settings: CheckedConfig;
   readonly #ports: RaftPorts;
@@ -83,16 +83,14 @@ export class LocalMember implements MemberPort {
   #driver: RaftDriver | null = null;
   #transport: PeerTransport | null = null;
   #boot = 0;
-  /** The reason why the members refuse this node, according to their answers. Null again once a leader contacts this node. */
+  /** The reason the other members gave for rejecting this node. Reset to null once a leader contacts this node. */
   #exclusion: Exclusion | null = null;
   #starting: Promise<void> | null = null;
-  /**
-   * The promise that `stop` waits for while requests are in progress. Null until `stop` is called. From then on, the node accepts no new requests.
-   */
+  /** The promise that `stop` awaits while in-flight requests drain. Null until `stop` is called. Once it is set, the node accepts no new requests. */
   #leaving: Promise<void> | null = null;
   /** Whether the node was stopped by its user or by a failure. */
   #stopped = false;
-  /** The failure that has stopped the node; null if there was none. */
+  /** The failure that stopped the node, or null if there was none. */
   #failure: ChaosError | null = null;
 
   constructor(
@@ -238,7 +236,7 @@ export class LocalMember implements MemberPort {
     await this.handOver();
   }
 
-  /** A leader transfers its leadership to the most up-to-date follower. Resolves when that has happened or has failed. */
+  /** If this node is the leader, transfers leadership to the most up-to-date follower. Resolves when the transfer has succeeded or failed. */
   async handOver(): Promise<void> {
     const driver = this.#driver;
     const [, longestMs] = this.#settings.timing.electionTimeoutMs;
@@ -248,11 +246,11 @@ export class LocalMember implements MemberPort {
     if (to === null) return;
     const request = { type: 'transfer-leadership', to } as const;
     const ask = () => promised<Place>(this.#ports.clock, (done) => driver.request(request, longestMs, done));
-    // A failed transfer needs no further action: the other nodes elect a leader after an election time-out.
+    // A failed transfer can be ignored, because the other nodes will elect a leader after an election timeout.
     await this.#requests.reach(leadershipOf(to), longestMs, ask).catch(() => {});
   }
 
-  /** Marks the node as stopped, and ends its requests. `failure` is the reason, or null if the user stops the node. */
+  /** Marks the node as stopped and fails its pending requests. `failure` is the cause, or null if the user requested the stop. */
   #end(failure: ChaosError | null): void {
     if (!this.#stopped) this.#failure = failure;
     this.#stopped = true;
@@ -265,7 +263,7 @@ export class LocalMember implements MemberPort {
     this.#running();
   }
 
-  /** Returns the driver of the node, for a new request. Throws `stopped` if the node accepts no more requests. */
+  /** Returns the driver for a new request. Throws `stopped` if the node no longer accepts requests. */
   #open(): RaftDriver {
     if (this.#leaving !== null) throw new RaftError('stopped', 'the node is being stopped', true);
     return this.#running();
@@ -288,7 +286,7 @@ export class LocalMember implements MemberPort {
       noticed: (what, code, count) => {
         if (code === 'removed' || code === 'old-directory') {
           this.#exclusion = code;
-          // The members refuse this node. So its waiting requests fail now instead of waiting for a leader in vain.
+          // The other members reject this node, so fail its pending requests now rather than wait for a leader that will never respond.
           this.#requests.retryNow();
         }
         this.#events.noticed(what, code, count);
@@ -326,7 +324,7 @@ export function notStarted(): RaftError {
   return new RaftError('stopped', 'the node has not started yet: await `start` first', true);
 }
 
-/** Whether this node knows another leader than before, or the same one in a later term. */
+/** Whether the known leader has changed, or the same node is now leader in a later term. */
 function hasOtherLeader(before: State, after: State): boolean {
   const leader = leaderOf(after);
   return leader !== leaderOf(before) || (leader !== null && after.term !== before.term);

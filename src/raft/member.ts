@@ -14,12 +14,12 @@ import { defaultSizes, FileStorage } from './storage/file-storage.ts';
 import { newId } from './storage/identity.ts';
 import { PeerTransport } from './transport/peer-transport.ts';
 
-/** The default limit, in bytes, for the memory of waiting requests, of kept log entries, and of uncommitted entries. */
+/** The default memory limit, in bytes, for pending requests, retained log entries and uncommitted entries. */
 export const defaultBytes = 64 * 1024 * 1024;
 
 /**
- * Limits of a node. Tests lower them, so that a small load reaches them. `maxSessions` must be the same on all nodes and never change,
- * because it decides which messages are delivered.
+ * A node's limits. Tests lower them so that a light load can reach them. `maxSessions` must be the same on all nodes and must never change, because
+ * it determines which messages are delivered.
  */
 export interface NodeLimits
   extends Pick<
@@ -31,59 +31,59 @@ export interface NodeLimits
     | 'chunkBytes'
     | 'maxSessions'
   > {
-  /** The approximate maximum length of a log file. */
+  /** The approximate maximum size of a log file, in bytes. */
   readonly segmentBytes: number;
 }
 
 const defaultLimits: NodeLimits = {
   maxEntriesPerMessage: 512,
-  // All messages that are in flight to a peer must fit into its queue together: see `maxWaitingBytes`.
+  // All in-flight messages to a peer must fit in its send queue at the same time. See `maxWaitingBytes`.
   maxBytesPerMessage: 256 * 1024,
   maxInflightMessages: 16,
   maxUncommittedBytes: 2 * defaultBytes,
-  // The pieces of a snapshot are short, because heartbeats wait behind them on a slow link.
+  // Snapshot chunks are small because heartbeats queue up behind them on a slow link.
   chunkBytes: 128 * 1024,
   maxSessions: 1000,
   segmentBytes: defaultSizes.segmentBytes,
 };
 
-/** The clock, disk and network of a node. Simulations replace them, and tests also observe or break the protocol here. */
+/** A node's clock, disk and network. Simulations replace them, and tests also use these ports to observe the protocol or plant bugs in it. */
 export interface RaftPorts {
   readonly clock: Clock;
   readonly disk: Disk;
   readonly network: Network;
-  /** Replaces the random numbers that the configuration's `seed` gives. */
+  /** Overrides the random number generator derived from the configuration's `seed`. */
   readonly random?: Random;
-  /** Creates an observer of all steps and messages. It is called once. `boot` counts the starts of the node from 1. */
+  /** Creates an observer for all steps and messages. Called once. `boot` is the node's boot number, starting at 1. */
   readonly trace?: (boot: number) => DriverTrace;
   /**
-   * Observes the broadcasts and reads of this node's users. It is called at the beginning of each, with the message, or with null for a read. It
-   * returns a function that is called at the end, with the outcome and with the position of the last message that this node has applied.
+   * Observes user broadcasts and reads on this node. Called at the start of each one with the message, or with null for a read. The returned function
+   * is called on completion with the outcome and the position of the last message applied on this node.
    */
   readonly asked?: (message: Asked | null) => (told: Told, applied: number) => void;
-  /** Replaces the step function of the protocol. Tests use this to plant a bug. */
+  /** Overrides the protocol's step function. Tests use this to plant a bug. */
   readonly step?: Step;
-  /** Replaces default limits of the node. Tests lower them, so that a small load reaches them. */
+  /** Overrides the node's default limits. Tests lower them so that a light load can reach them. */
   readonly limits?: Partial<NodeLimits>;
 }
 
 export type Asked = Pick<Request & { readonly type: 'broadcast' }, 'payload' | 'stamp'>;
 
-/** The outcome of a broadcast or a read, as its caller learns it. */
+/** The outcome of a broadcast or read, as reported to its caller. */
 export type Told =
   | { readonly ok: true; readonly position: number }
   | { readonly ok: false; readonly definite: boolean };
 
 interface AssembledMember {
   readonly driver: RaftDriver;
-  /** The number of starts of this node, including this one. */
+  /** The number of times this node has started, including this time. */
   readonly boot: number;
   /** The initial members of the cluster, as stored at this node's first start. */
   readonly founders: Configuration;
   readonly transport: PeerTransport;
 }
 
-/** Locks the node's directory, and connects storage and transport to a driver. `stop` of the driver unlocks the directory. */
+/** Locks the node's directory and wires the storage and transport to a driver. Stopping the driver unlocks the directory. */
 export async function assembleMember(
   config: CheckedConfig,
   directory: string,
@@ -97,7 +97,7 @@ export async function assembleMember(
   const { segmentBytes, ...limits } = { ...defaultLimits, ...ports.limits };
   const snapshotChunkBytes = Math.ceil(limits.chunkBytes / 2);
   const storage = new FileStorage(clock, disk, directory, { segmentBytes, snapshotChunkBytes });
-  // The random numbers for the directory's id also depend on the time. So the id is unique even if each start has the same seed.
+  // Mix the time into the random source for the directory ID, so the ID is unique even if every start uses the same seed.
   const ofDirectory = random.fork(`directory of ${id} made at ${clock.wallMs()} ${clock.nowNs()}`);
   const claimed = await promised<Boot>(clock, (done) =>
     storage.claim({ id, clusterId }, configuredMembers(config), ofDirectory, done),
@@ -136,7 +136,7 @@ export async function assembleMember(
   return { driver, boot, founders, transport };
 }
 
-/** The members that start the cluster, as `peers` names them; none if this node joins a running cluster. */
+/** Returns the initial members listed in `peers`, or an empty list if this node is joining an existing cluster. */
 export function configuredMembers({ join, addresses }: CheckedConfig): Configuration {
   return join ? [] : votersAt(addresses);
 }
@@ -160,15 +160,14 @@ function protocolConfig(
     checkQuorum: true,
     minElectionTimeoutMs,
     leaseMs: leaseClockDrift === null ? null : minElectionTimeoutMs * (1 - leaseClockDrift),
-    // The limits must come last in this object. Otherwise V8 gives the object of each node a hidden class of its own, and the protocol runs at half
-    // its speed.
+    // The limits must come last in this object. Otherwise V8 gives each node's object its own hidden class, and the protocol runs at half speed.
     ...limits,
   };
 }
 
 /**
- * The stored members, with the new addresses that `told` has for them. Only addresses can change in this way, so a majority always consists of the
- * same members.
+ * Returns the stored members with their addresses updated from `told`. Only addresses can change this way, so the set of members that forms a
+ * majority is unaffected.
  */
 function relocated(members: Configuration, told: Configuration): Configuration {
   return members.map(({ id, address, standing }) => ({
@@ -178,7 +177,7 @@ function relocated(members: Configuration, told: Configuration): Configuration {
   }));
 }
 
-/** A configuration in which all nodes with these names and addresses are voters, sorted by name. */
+/** Returns a configuration in which all of the given nodes are voters, sorted by name. */
 export function votersAt(addresses: Readonly<Record<NodeId, string>>): Configuration {
   return Object.entries(addresses)
     .map(([id, address]) => ({ id, address, standing: 'voter' as const }))
@@ -186,8 +185,9 @@ export function votersAt(addresses: Readonly<Record<NodeId, string>>): Configura
 }
 
 /**
- * A notice for an operator if the configured members are outdated: they differ both from the founders, which the first start stored, and from the
- * members `inForce`. Null otherwise. `told` are the members in the option `peers`. `told` and `founders` are empty for a node that joins.
+ * Returns an operator notice if the `peers` option is out of date, and null otherwise. `told` holds the members listed in `peers`. They are out of
+ * date if they match neither `founders` (the members stored on first start) nor `inForce` (the current members). For a joining node, `told` and
+ * `founders` are empty.
  */
 export function differenceOfMembers(
   told: Configuration,

@@ -1,9 +1,9 @@
 import { RaftError } from './errors.ts';
 
-/** The maximum length of a message. It must fit into one frame of the transport. */
+/** The maximum message size in bytes. A message must fit in a single transport frame. */
 const maxMessageBytes = 4 * 1024 * 1024;
 
-/** Copies a message from the user, because the log keeps the bytes and the user may change them. */
+/** Copies a user's message, because the log retains the bytes and the user might modify them later. */
 export function copied(payload: Uint8Array): Uint8Array {
   if (!(payload instanceof Uint8Array)) throw new RaftError('bad-message', 'a message is a Uint8Array', true);
   const error = lengthError(payload);
@@ -11,7 +11,7 @@ export function copied(payload: Uint8Array): Uint8Array {
   return new Uint8Array(payload);
 }
 
-/** The error if a message is too long; else null. */
+/** Returns an error if the message is too large, otherwise null. */
 export function lengthError(payload: Uint8Array): RaftError | null {
   if (payload.length <= maxMessageBytes) return null;
   return new RaftError(

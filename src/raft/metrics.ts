@@ -5,51 +5,51 @@ import { leaderOf, type State } from './protocol/state.ts';
 import type { SnapshotTimes } from './snapshot-store.ts';
 
 /**
- * The metrics of a node. Their names stay the same in later versions. Counters end with `Total` and begin at 0 for each
- * `Raft` object. An index counts all log entries, a position only messages.
+ * A node's metrics. Their names are stable across versions. Counters have the suffix `Total` and start at 0 for each `Raft` instance. An index counts
+ * all log entries, whereas a position counts only messages.
  */
 export interface RaftMetrics {
-  /** 1 while the node runs, else 0. */
+  /** 1 while the node is running, otherwise 0. */
   readonly up: number;
-  /** 1 if this node is the leader, else 0. */
+  /** 1 if this node is the leader, otherwise 0. */
   readonly leads: number;
-  /** 1 if this node knows a leader or leads itself, else 0. */
+  /** 1 if this node is the leader or knows of one, otherwise 0. */
   readonly hasLeader: number;
   readonly term: number;
   readonly lastIndex: number;
   readonly durableIndex: number;
   readonly commitIndex: number;
   readonly snapshotIndex: number;
-  /** The position of the last message that was applied here. */
+  /** The position of the last message applied on this node. */
   readonly position: number;
   /** The number of elections in which this node was a candidate. */
   readonly electionsTotal: number;
   readonly leaderChangesTotal: number;
-  /** The numbers of messages and bytes that this node has exchanged with the other members. */
+  /** The number of messages and bytes that this node has exchanged with the other members. */
   readonly messagesSentTotal: number;
   readonly messagesReceivedTotal: number;
   readonly bytesSentTotal: number;
   readonly bytesReceivedTotal: number;
-  /** The number of requests of this node's users that wait for an answer. */
+  /** The number of user requests on this node that are awaiting a response. */
   readonly pendingRequests: number;
-  /** The approximate memory of the requests that wait for an answer, in bytes. */
+  /** The approximate memory used by pending requests, in bytes. */
   readonly pendingBytes: number;
   /** The number of snapshots taken by this node. */
   readonly snapshotsTotal: number;
-  /** The duration of the last snapshot. Without a state machine, it includes the wait for `trim`. */
+  /** How long the last snapshot took. If there is no state machine, this includes the time spent waiting for `trim`. */
   readonly snapshotSeconds: number;
   /** The number of completed writes and syncs. */
   readonly diskWritesTotal: number;
   /** The total duration of the completed writes and syncs. */
   readonly diskWriteSecondsTotal: number;
-  /** The age of the oldest disk call in progress; 0 if there is none. */
+  /** The age of the oldest disk call in progress, or 0 if there is none. */
   readonly diskWaitSeconds: number;
 }
 
 /** The metrics that do not depend on the application. */
 export type MemberMetrics = Omit<RaftMetrics, 'position' | 'pendingRequests' | 'pendingBytes'>;
 
-/** The state of other parts of the node, from which `Meter` makes the metrics. */
+/** The state that `Meter` needs from other parts of the node to compute the metrics. */
 export interface Measured {
   readonly isUp: boolean;
   readonly state: State | null;
@@ -57,19 +57,20 @@ export interface Measured {
   readonly snapshots: SnapshotTimes | null;
 }
 
-/** Counts elections, messages and bytes for the metrics of a node. */
+/** Counts elections, messages and bytes for a node's metrics. */
 export class Meter {
   #elections = 0;
   #leaderChanges = 0;
   readonly #messages = { send: 0, receive: 0, drop: 0 };
   readonly #bytes: ByteCounts = { sent: 0, received: 0 };
 
-  /** Wraps the network of the node, to count the bytes of its connections. */
+  /** Wraps the node's network to count the bytes sent and received. */
   counted(network: Network): Network {
     return {
       listen: (address, accept, done) =>
         network.listen(address, (connection) => accept(new CountedConnection(connection, this.#bytes)), done),
-      connect: (address, events) => new CountedConnection(network.connect(address, countedEvents(events, this.#bytes)), this.#bytes),
+      connect: (address, events) =>
+        new CountedConnection(network.connect(address, countedEvents(events, this.#bytes)), this.#bytes),
     };
   }
 

@@ -1,50 +1,56 @@
 import { type Clock, nowMs } from '../base/clock.ts';
 
-/** The kind of a notice. Codes stay the same in later versions, so that alerts can rely on them. */
+/** The kind of notice. Codes are stable across versions, so alerts can rely on them. */
 export type NoticeCode =
   /**
-   * A node that tried to connect was refused. `unknown-node`: it is not a member. `other-cluster`: it belongs to another cluster. `wrong-node`: it
-   * was looking for another node.
+   * A connecting node was rejected because it is not a member (`unknown-node`), belongs to a different cluster (`other-cluster`), or was trying to
+   * reach a different node (`wrong-node`).
    */
   | 'unknown-node'
   | 'other-cluster'
   | 'wrong-node'
-  /** A connection did not introduce itself. `bad-connection`: it sent invalid data. `too-many-connections`: it was closed to keep the limit. */
+  /**
+   * A connection sent no greeting (`no-greeting`), sent invalid data (`bad-connection`), or was closed to stay within the connection limit
+   * (`too-many-connections`).
+   */
   | 'no-greeting'
   | 'bad-connection'
   | 'too-many-connections'
-  /** This node was removed from the members. */
+  /** This node was removed from the cluster. */
   | 'removed'
-  /** A removed node still tries to connect. */
+  /** A removed node is still trying to connect. */
   | 'former-member'
-  /** A member has another directory than before, so it may have lost its data. */
+  /** A member is using a different directory than before, so it may have lost its data. */
   | 'other-directory'
-  /** This node's directory is a copy or an old backup, because a member has met a later start of the node. */
+  /** This node's directory is a copy or an old backup: another member has already seen a later start of this node. */
   | 'old-directory'
-  /** A delayed connection comes from an earlier process of another node, which has ended. */
+  /** A delayed connection arrived from a peer's previous process, which has since exited. */
   | 'earlier-life'
-  /** A certificate is not accepted, or belongs to another node. */
+  /** A certificate was rejected or belongs to a different node. */
   | 'untrusted'
-  /** The certificate of this node expires soon. `expired-certificate`: it has expired. `bad-certificate`: the new one cannot be used. */
+  /**
+   * This node's certificate expires soon (`ending-certificate`) or has expired (`expired-certificate`), or its replacement is unusable
+   * (`bad-certificate`).
+   */
   | 'ending-certificate'
   | 'expired-certificate'
   | 'bad-certificate'
-  /** Another node refuses this one for a reason that has no code of its own. */
+  /** Another node rejected this one for a reason that has no dedicated code. */
   | 'refused'
-  /** A member has not been connected for 5 seconds, or its address is invalid. `reachable` follows when it is connected again. */
+  /** A member has been disconnected for 5 seconds, or its address is invalid. A `reachable` notice follows when it reconnects. */
   | 'unreachable'
   | 'reachable'
   | 'bad-message'
   | 'failed-disk'
-  /** A disk call has taken more than 5 seconds. `slow-disk` follows when it ends. */
+  /** A disk call has been in progress for more than 5 seconds. A `slow-disk` notice follows when it completes. */
   | 'hanging-disk'
   | 'slow-disk'
-  /** At the start, an unfinished write was dropped from the log. */
+  /** An incomplete write was dropped from the log at startup. */
   | 'unfinished-write'
-  /** At the start, `peers` differs from the stored members. */
+  /** At startup, `peers` differed from the stored members. */
   | 'other-members';
 
-/** The reason why this node refuses a connection from another one. `who` describes the other node, and completes the sentence "refused ...". */
+/** The reason this node rejects an incoming connection. `who` describes the connecting node and completes the sentence "refused ...". */
 export interface Refusal {
   readonly code: NoticeCode;
   readonly who: string;
@@ -53,15 +59,15 @@ export interface Refusal {
 /** Reports a notice to the user. `count` is the number of events that it covers. */
 export type Tell = (what: string, code: NoticeCode, count: number) => void;
 
-/** The number of recent notices that this node remembers. It does not repeat these. */
+/** The number of recent notices that this node remembers in order to suppress duplicates. */
 const maxNotices = 64;
 /**
- * The time in milliseconds for which further notices with the same code are only counted, after one was reported. This applies to notices that
- * outsiders can cause.
+ * The rate-limiting window, in milliseconds, for notices that outsiders can trigger. After one is reported, further notices with the same code are
+ * only counted until the window ends.
  */
 const countingMs = 60_000;
 
-/** The codes of notices that outsiders can cause in any number, for example by a new name each time. */
+/** The codes of notices that outsiders can trigger without limit, for example by using a new name each time. */
 const causedByOutsiders: readonly NoticeCode[] = [
   'unknown-node',
   'other-cluster',
@@ -72,12 +78,12 @@ const causedByOutsiders: readonly NoticeCode[] = [
   'bad-message',
 ];
 
-/** Filters repeated notices: a node that retries every few milliseconds is reported once. */
+/** Suppresses duplicate notices, so a node that retries every few milliseconds is reported only once. */
 export class Notices {
   readonly #clock: Clock;
   readonly #tell: Tell;
   readonly #told = new Set<string>();
-  /** For each code of notices that outsiders can cause: the time of the last report, and the number of events since. */
+  /** For each notice code that outsiders can trigger, the time of the last report and the number of events since then. */
   readonly #counted = new Map<NoticeCode, { sinceMs: number; count: number }>();
 
   constructor(clock: Clock, tell: Tell) {
@@ -103,7 +109,7 @@ export class Notices {
     this.#tell(count === 1 ? what : `${what}; and ${count - 1} more like that since the last notice`, code, count);
   }
 
-  /** Forgets the earlier notices. So a notice is reported again if its reason persists. */
+  /** Forgets earlier notices, so they are reported again if their cause persists. */
   forget(): void {
     this.#told.clear();
     this.#counted.clear();

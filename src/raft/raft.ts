@@ -37,8 +37,8 @@ import { ThreadedMember } from './thread/threaded-member.ts';
 import type { Place } from './waiting-requests.ts';
 
 /**
- * A member of a replicated log. Messages that are broadcast on any node are delivered on all nodes in the same order. The
- * cluster works while a majority of its voters is up and connected. Acknowledged messages survive crashes and power cuts.
+ * One node of a replicated log. Messages broadcast on any node are delivered on all nodes in the same order. The cluster is available as long as a
+ * majority of its voters are up and connected. Acknowledged messages survive crashes and power failures.
  */
 export class Raft<Result = unknown> {
   readonly #settings: CheckedConfig;
@@ -50,7 +50,7 @@ export class Raft<Result = unknown> {
   readonly #work: LeaderWork;
   readonly #readTls: (() => TlsOptions) | null;
   #nextCertificates: Timer | null = null;
-  /** Turns a path from the user into a path on the disk of the node. */
+  /** Resolves a user-supplied path to a path on the node's disk. */
   readonly #locate: (path: string) => string;
 
   /** Throws `bad-config` if the configuration is invalid. */
@@ -69,8 +69,8 @@ export class Raft<Result = unknown> {
       ...callbacks,
       leaderChanged: (change) => {
         callbacks.leaderChanged(change);
-        // Signals are aborted in a microtask. The abort calls functions of the user, which must not run within a step of the protocol. The microtask
-        // still comes before any request fails because of the new leader.
+        // Abort signals in a microtask, because aborting runs user callbacks, which must not run inside a protocol step. The microtask still runs
+        // before any request fails because of the leader change.
         void this.#clock.promise<null>((resolve) => resolve(null)).then(() => this.#work.changed(change));
       },
       dropped: (index) => this.#application.deliveries.dropUpTo(index),
@@ -113,14 +113,13 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Broadcasts a message to all members. Resolves to its position once a majority has stored it durably. Waits for a leader
-   * if there is none.
+   * Broadcasts a message to all members. Resolves to its position once a majority has stored it durably. Waits for a leader if there is none.
    *
-   * Rejects with a RaftError. If the error is not `definite`, the message may still be delivered, and broadcasting it again
-   * may deliver it twice. `openSession` avoids that.
+   * Rejects with a `RaftError`. If the error is not `definite`, the message may still be delivered, so broadcasting it again may deliver it twice.
+   * Use `openSession` to avoid duplicates.
    *
-   * `stamp` is for servers whose own clients have sessions and number their messages. A message with the same session and
-   * number is delivered once, even if the client sends it several times or to several nodes.
+   * `stamp` is for servers whose own clients hold sessions and number their messages. A message with a given session and sequence number is delivered
+   * only once, even if the client sends it several times or to several nodes.
    */
   async broadcast(payload: Uint8Array, timeoutMs?: number, stamp: Stamp | null = null): Promise<number> {
     const kept = copied(payload);
@@ -131,11 +130,11 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Like `broadcast`, but also waits until this node has applied the message. Resolves to the position and to the return
-   * value of the state machine's `apply`.
+   * Like `broadcast`, but also waits until this node has applied the message. Resolves to the position and the value returned by the state machine's
+   * `apply`.
    *
-   * Rejects with `result-unknown` if the message is committed but this node does not know its result: it was not applied in
-   * time, a snapshot replaced it, or a message with the same `stamp` was applied before. The error has the `position`.
+   * Rejects with `result-unknown` if the message is committed but this node does not know its result. This happens if the message was not applied in
+   * time, was replaced by a snapshot, or has the same `stamp` as a message that was already applied. The error includes the `position`.
    */
   async apply(payload: Uint8Array, timeoutMs?: number, stamp: Stamp | null = null): Promise<AppliedMessage<Result>> {
     return await this.#applied((leftMs) => this.broadcast(payload, leftMs, stamp), timeoutMs);
@@ -150,8 +149,8 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Resolves once this node has applied the message at `position`, or has restored a snapshot that contains it. Rejects with
-   * `timeout`, or with `stopped` if the node stops before.
+   * Resolves once this node has applied the message at `position` or restored a snapshot that covers it. Rejects with `timeout`, or with `stopped` if
+   * the node stops first.
    */
   async applied(position: number, timeoutMs: number = this.#settings.requestTimeoutMs): Promise<void> {
     checkPosition('position', position);
@@ -160,9 +159,9 @@ export class Raft<Result = unknown> {
     await this.#application.applied(position, timeoutMs);
   }
 
-  /** Opens a session. Its messages are delivered exactly once, although they are sent again after a time-out. */
+  /** Opens a session. Its messages are delivered exactly once, even though they are resent after a timeout. */
   async openSession(timeoutMs?: number): Promise<Session<Result>> {
-    // If the request is repeated, it may open a second session. Nobody uses that session, so it expires before the others.
+    // A retry may open a second session. That session is never used, so it expires before the others.
     const { index } = await this.#request({ type: 'open-session' }, timeoutMs, { isIdempotent: true });
     return new Session(index, {
       clock: this.#clock,
@@ -175,11 +174,10 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Iterates over the delivered messages, from position `from` on, and waits for new ones. Any number of iterations may run
-   * at the same time.
+   * Iterates over the delivered messages starting at position `from`, waiting for new ones as needed. Any number of iterators may be active at once.
    *
-   * Throws `compacted` if a snapshot has replaced the next message, `stopped` when the node stops, and the reason of
-   * `signal` when it is aborted. `return` (or `break` in `for await`) ends the iteration at once, even while it waits.
+   * Throws `compacted` if a snapshot has replaced the next message, `stopped` when the node stops, and the abort reason if `signal` is aborted.
+   * Calling `return` (or using `break` in `for await`) ends the iteration immediately, even while it is waiting.
    */
   deliveries(from = 1, options: { readonly signal?: AbortSignal } = {}): AsyncIterableIterator<DeliveredMessage> {
     checkPosition('from', from);
@@ -199,9 +197,9 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Tells this node that the application no longer needs the messages up to `position`, because its own database has them
-   * durably. This is for nodes without a `stateMachine`. The node deletes this part of its log when the next `compaction` is
-   * due. Other nodes keep theirs until `trim` is called there.
+   * Tells this node that the application has durably stored the messages up to `position` in its own database and no longer needs them. Use this on
+   * nodes without a `stateMachine`. The node deletes that part of its log at the next `compaction`. Other nodes keep their copies until `trim` is
+   * called on them.
    */
   trim(position: number): void {
     checkPosition('position', position);
@@ -209,8 +207,8 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Makes a linearizable read possible: resolves once this node has delivered every message that was committed on any node
-   * when `read` was called. Then read the local state. The result is the position of the last delivered message.
+   * Prepares for a linearizable read. Resolves once this node has delivered every message that was committed on any node when `read` was called. You
+   * can then safely read the local state. The result is the position of the last delivered message.
    */
   async read(timeoutMs: number = this.#settings.requestTimeoutMs): Promise<number> {
     checkTimeout('timeoutMs', timeoutMs);
@@ -218,11 +216,11 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Runs `work` on the node that leads: for jobs that one node must do at a time, such as a scheduler. Call this on all nodes.
-   * `work` is called once each time when this node has become the leader and has applied what earlier leaders have committed. It should
-   * end soon after its signal is aborted. Until then it is not called again.
+   * Runs `work` on whichever node is the leader. Use it for jobs that should run on one node at a time, such as a scheduler, and call it on every
+   * node. `work` is called each time this node becomes leader, once it has applied everything committed by earlier leaders. It should finish soon
+   * after its signal is aborted, and is not called again until it does.
    *
-   * Resolves when the node stops. Rejects if `work` throws while this node leads. If that is not caught, the process ends, and
+   * Resolves when the node stops. Rejects if `work` throws while this node is the leader. If the rejection is unhandled, the process exits and
    * another node takes over.
    */
   async whileLeading(work: (leadership: Leadership<Result>) => Promise<void>): Promise<void> {
@@ -241,10 +239,10 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Writes a backup to a directory, which must be empty or missing, while the cluster goes on. It has every message that was
-   * acknowledged before this call, and only committed messages. `recoverCluster` begins a new cluster with it.
+   * Writes a backup to an empty or nonexistent directory while the cluster keeps running. The backup contains only committed messages, including
+   * every message acknowledged before this call. Use `recoverCluster` to start a new cluster from it.
    *
-   * Rejects like `read`, and with the code of the system, such as `ENOSPC`, if the backup cannot be written.
+   * Rejects with the same errors as `read`, or with a system error code such as `ENOSPC` if the backup cannot be written.
    */
   async backup(path: string, timeoutMs: number = this.#settings.requestTimeoutMs): Promise<Recovery> {
     checkPath(path, 'Name the directory of the backup.');
@@ -252,12 +250,12 @@ export class Raft<Result = unknown> {
     return await this.#member.backup(this.#locate(path), timeoutMs);
   }
 
-  /** The present state of the node. Throws `stopped` if the node does not run. */
+  /** Returns the node's current status. Throws `stopped` if the node is not running. */
   status(): RaftStatus {
     return { ...this.#member.status(), position: this.#application.position };
   }
 
-  /** Metrics for Prometheus, OpenTelemetry and similar tools: see docs/raft.md. Also available while the node does not run. */
+  /** Returns metrics for Prometheus, OpenTelemetry and similar tools (see docs/raft.md). Available even when the node is not running. */
   metrics(): RaftMetrics {
     const { requests, bytes } = this.#load;
     const { position } = this.#application;
@@ -265,10 +263,10 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Transfers the leadership to another voter. Resolves once this node sees the new leader. May be called on any node.
+   * Transfers leadership to another voter. Resolves once this node sees the new leader. May be called on any node.
    *
-   * Rejects with `not-a-voter`, with `timeout`, or with `transfer-failed` if the voter did not take over within an election
-   * time-out. It may still do so later.
+   * Rejects with `not-a-voter` or `timeout`, or with `transfer-failed` if the voter did not take over within an election timeout. The voter may still
+   * take over later.
    */
   async transferLeadership(to: NodeId, timeoutMs: number = this.#settings.requestTimeoutMs): Promise<void> {
     checkName('to', to);
@@ -277,12 +275,12 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Replaces the members of the cluster. `voters` elect leaders and commit messages, `learners` only receive the log. Start
-   * new nodes with `join` before. Resolves once only the new members decide. Then stop the removed nodes: they do not stop
-   * by themselves.
+   * Replaces the cluster's membership. `voters` elect leaders and commit messages; `learners` only receive the log. Start any new nodes with `join`
+   * before calling this. Resolves once the new membership has fully taken over. Afterward, stop the removed nodes, because they do not stop on their
+   * own.
    *
-   * After an error that is not `definite`, the change may have happened or may still happen. `status` shows the members. The
-   * same change may be requested again, and has no effect if it is already done.
+   * After an error that is not `definite`, the change may have happened or may still happen. Check `status` for the current members. It is safe to
+   * request the same change again; it has no effect if it is already complete.
    */
   async changeMembership(members: Membership, timeoutMs: number = this.#settings.requestTimeoutMs): Promise<void> {
     const { voters, learners = {} } = checkMembership(members);
@@ -292,23 +290,23 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Stops the node in these steps:
-   * 1. It waits for the end of the work of `whileLeading`, whose signal is aborted.
-   * 2. It rejects new requests, and those that wait for a leader.
-   * 3. It waits for the answers to the other requests.
-   * 4. A leader transfers its leadership to the most up-to-date follower.
-   * 5. It stops. Requests without an answer reject with `stopped`, and may still take effect.
+   * Stops the node in the following steps:
+   * 1. Aborts the `whileLeading` signal and waits for the work to finish.
+   * 2. Rejects new requests and any that are waiting for a leader.
+   * 3. Waits for responses to the remaining requests.
+   * 4. If this node is the leader, transfers leadership to the most up-to-date follower.
+   * 5. Shuts down. Unanswered requests reject with `stopped` but may still take effect.
    *
-   * Steps 1, 3 and 4 each take at most the longest election time-out. With `handOver: false` only step 5 happens.
+   * Steps 1, 3 and 4 are each limited to the maximum election timeout. With `handOver: false`, only step 5 runs.
    *
-   * Rejects with `hanging-disk` if a disk call takes more than 5 seconds. The node has stopped then, but its directory stays
-   * locked until the call ends.
+   * Rejects with `hanging-disk` if a disk call takes more than 5 seconds. In that case the node has stopped, but its directory stays locked until the
+   * call completes.
    */
   async stop(options: StopOptions = {}): Promise<void> {
     const { handOver = true } = checkStopOptions(options);
     const [, longestMs] = this.#settings.timing.electionTimeoutMs;
     const work = handOver ? this.#work.finish(longestMs) : null;
-    // Without work, requests are rejected from this call on.
+    // Skip the `await` if no work is running, so that requests are rejected as soon as `stop` is called.
     if (work !== null) await work;
     await this.#member.stop(handOver);
   }
@@ -328,10 +326,7 @@ export class Raft<Result = unknown> {
     return this.#observed(request, () => this.#load.held(payload.length, () => this.#member.ask(request, options)));
   }
 
-  /**
-   * Carries out a broadcast, or a read if `message` is null. Reports its beginning and its outcome to the observer `asked` of `RaftPorts`, if there
-   * is one.
-   */
+  /** Performs a broadcast, or a read if `message` is null. Reports its start and outcome to the `RaftPorts.asked` observer, if there is one. */
   async #observed(message: Asked | null, ask: () => Promise<Place>): Promise<Place> {
     const told = this.#asked?.(message);
     if (told === undefined) return await ask();

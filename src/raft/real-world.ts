@@ -5,7 +5,10 @@ import { realDisk } from '../base/real/disk.ts';
 import { tcpNetwork } from '../base/real/network.ts';
 import { tlsNetwork } from '../base/real/tls-network.ts';
 
-/** The clock, disk and network of this machine, and the absolute form of `path`. `secured` is the network if it uses TLS. `locate` makes other paths absolute. */
+/**
+ * Returns this machine's real clock, disk and network, along with `path` made absolute. `secured` is the network if it uses TLS. `locate` makes other
+ * paths absolute.
+ */
 export function realWorld(tls: TlsOptions | null, path: string) {
   const secured = tls === null ? null : tlsNetwork(tls);
   const ports = { clock: realClock(), disk: realDisk('/'), network: secured ?? tcpNetwork() };

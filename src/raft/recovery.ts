@@ -18,34 +18,34 @@ import { SnapshotFiles } from './storage/snapshot-files.ts';
 import type { Recovered } from './storage/storage.ts';
 
 /**
- * The source and the target of a backup. A backup is a directory like that of a node, but no node can start on it. `recoverCluster` begins
- * a new cluster with it.
+ * The source and destination of a backup. A backup resembles a node's directory, but a node cannot start from it directly. Use `recoverCluster` to
+ * start a new cluster from it.
  */
 export interface BackupConfig {
-  /** The directory of a node, which may run. It is only read. */
+  /** The directory to back up. It is not modified, and its node may be running. */
   readonly from: string;
-  /** The directory of the backup. It must be empty or missing. */
+  /** The backup directory. It must be empty or not exist yet. */
   readonly path: string;
 }
 
 export interface RecoveryConfig {
-  /** A backup, or the directory of a stopped node. It is only read. */
+  /** A backup, or a stopped node's directory. It is not modified. */
   readonly from: string;
-  /** The directory of the new cluster's first node. It must be empty or missing. */
+  /** The directory for the new cluster's first node. It must be empty or not exist yet. */
   readonly path: string;
   /** The name of the new cluster's first node. */
   readonly self: NodeId;
-  /** The address at which other nodes will reach the new cluster's first node, `host:port`. */
+  /** The `host:port` address at which other nodes will reach the new cluster's first node. */
   readonly address: string;
-  /** The name of the new cluster. The default is the name of the old one. */
+  /** The new cluster's name. Defaults to the old cluster's name. */
   readonly clusterId?: string;
 }
 
-/** The content of a backup, or of a new cluster. */
+/** Describes the contents of a backup or a recovered cluster. */
 export interface Recovery {
   /**
-   * The term and the index of the last log entry. To choose among several nodes, compare the terms, and for equal terms the indexes: the node with
-   * the highest has the most acknowledged messages.
+   * The term and index of the last log entry. To choose which node to recover from, pick the one with the highest term, breaking ties by index. That
+   * node has the most acknowledged messages.
    */
   readonly lastTerm: number;
   readonly lastIndex: number;
@@ -62,18 +62,18 @@ export interface RecoveryPorts {
   readonly disk: Disk;
 }
 
-/** Snapshots are copied in pieces of this length. */
+/** The chunk size for copying snapshots, in bytes. */
 const pieceBytes = 1024 * 1024;
-/** The maximum number of attempts to copy the files of a running node. The node may replace files while they are read. */
+/** The maximum number of attempts to copy a running node's files. The node may replace files while they are being read. */
 const attempts = 10;
 const betweenAttemptsMs = 100;
 
 /**
- * Copies the state of a node to a new directory, also while the node runs. The copy has what is on the node's disk: the newest
- * messages may be missing, or were never acknowledged. `backup` of `Raft` is exact.
+ * Copies a node's state to a new directory, even while the node is running. The copy reflects the node's disk, so it may lack the newest messages or
+ * include messages that were never acknowledged. For an exact backup, use `Raft.backup`.
  *
- * Rejects with `wrong-directory` if `from` is no node's directory or `path` is not empty, and with `corrupt-log` or similar if
- * `from` is damaged.
+ * Rejects with `wrong-directory` if `from` is not a node's directory or `path` is not empty, and with `corrupt-log` or a similar code if `from` is
+ * corrupt.
  */
 export async function backUp(config: BackupConfig, ports: RecoveryPorts | null = null): Promise<Recovery> {
   checkKeys('the configuration of the backup', config, ['from', 'path']);
@@ -101,7 +101,7 @@ export async function backUpState(
   });
 }
 
-/** Copies files of a running node by calling `copy`. Repeats this if the node has replaced a file meanwhile. */
+/** Calls `copy` to copy a running node's files, and retries if the node replaces a file in the meantime. */
 async function whileFilesChange<T>(clock: Clock, to: Directory, copy: () => Promise<T>): Promise<T> {
   await checkEmpty(to);
   for (let attempt = 1; ; attempt++) {
@@ -118,15 +118,15 @@ async function whileFilesChange<T>(clock: Clock, to: Directory, copy: () => Prom
 }
 
 /**
- * Begins a new cluster with a backup, or with the directory of one stopped node if a majority of the old cluster is lost for
- * good. Afterwards, start a node on `path` with only itself in `peers`, and add others with `changeMembership`. Nodes of the old
- * cluster are refused, also if both clusters have the same name.
+ * Creates a new cluster from a backup or, if a majority of the old cluster is permanently lost, from one stopped node's directory. Afterward, start a
+ * node on `path` with only itself in `peers`, and add more nodes with `changeMembership`. Nodes from the old cluster are rejected even if both
+ * clusters have the same name.
  *
- * Messages that the node had not received are lost, even if they were acknowledged. All messages that it had received are
- * delivered, even if they were never acknowledged.
+ * Messages that the source node had not received are lost, even if they were acknowledged. All messages that it had received are delivered, even if
+ * they were never acknowledged.
  *
- * Rejects with `directory-in-use` if the node still runs, with `wrong-directory` if `path` is not empty, and with
- * `corrupt-log` or similar if `from` is damaged.
+ * Rejects with `directory-in-use` if the node is still running, with `wrong-directory` if `path` is not empty, and with `corrupt-log` or a similar
+ * code if `from` is corrupt.
  */
 export async function recoverCluster(config: RecoveryConfig, ports: RecoveryPorts | null = null): Promise<Recovery> {
   checkKeys('the configuration of the recovery', config, ['from', 'path', 'self', 'address', 'clusterId']);
@@ -165,7 +165,7 @@ const noBoot = { count: 0, directoryId: 0, metDirectories: new Map() };
 interface CopiedState {
   readonly term: number;
   readonly snapshot: SnapshotMeta | null;
-  /** The data of the snapshot. */
+  /** Streams the snapshot's data. */
   readonly pieces: () => AsyncIterable<Uint8Array>;
   readonly entries: readonly Entry[];
 }
@@ -196,7 +196,7 @@ async function checkEmpty(directory: Directory): Promise<void> {
   });
 }
 
-/** Locks a directory, unless it is read-only: no node can use it then. */
+/** Locks a directory. Skips the lock if the directory is read-only, because no node can be using it. */
 async function lockUnlessReadOnly(directory: Directory): Promise<() => Promise<void>> {
   try {
     return await directory.lock();
@@ -235,8 +235,8 @@ async function storeBackup(
 }
 
 /**
- * Writes the copied state of a node to a new directory, but not the boot record, without which no node starts there. So an unfinished copy is never
- * used.
+ * Writes a node's copied state to a new directory, except for the boot record. A node cannot start there without that record, so an incomplete copy
+ * is never used.
  */
 async function storeState(
   clock: Clock,
@@ -290,8 +290,8 @@ function contentOf({ snapshot, entries }: CopiedState, founders: Configuration):
 }
 
 /**
- * Adapts a log entry to the new cluster. The new member replaces the old ones, which would otherwise be needed for elections, and the log
- * gets its new id.
+ * Rewrites a log entry for the new cluster. Replaces the log ID, and replaces the old members with the new one, because elections would otherwise
+ * need the old members' votes.
  */
 function renewed(entry: Entry, alone: Configuration, logId: number): Entry {
   if (entry.kind === 'beginning') return { ...entry, logId };

@@ -13,28 +13,28 @@ import type { Place } from './waiting-requests.ts';
 
 export interface RequestsPorts {
   readonly clock: Clock;
-  /** Returns the driver of the node. Throws `stopped` if the node accepts no more requests. */
+  /** Returns the node's driver. Throws `stopped` if the node no longer accepts requests. */
   readonly driver: () => RaftDriver;
-  /** The state of this node; null before its start. It remains available while the node stops. */
+  /** Returns this node's state, or null before it has started. The state remains available while the node is stopping. */
   readonly state: () => State | null;
-  /** The reason why the members refuse this node for good; null if they do not. */
+  /** Returns the reason the other members permanently reject this node, or null if they accept it. */
   readonly exclusion: () => Exclusion | null;
   /** The reasons why other members are not connected. */
   readonly troubles: () => readonly Trouble[];
 }
 
-/** The interval in milliseconds at which this node checks whether a later leader has completed a change. */
+/** How often this node checks whether a later leader has completed a change, in milliseconds. */
 const lookEveryMs = 50;
-/** The codes of errors that a request gets while there is no leader. */
+/** The error codes that a request fails with when there is no leader. */
 const withoutLeader = ['no-leader', 'leadership-lost'];
 
-/** Sends the requests of this node's users to the cluster, and repeats them if necessary. */
+/** Sends this node's user requests to the cluster, retrying as needed. */
 export class Requests {
   readonly #ports: RequestsPorts;
   readonly #leaders: LeaderWait;
-  /** Callers that wait until this node sees a requested change, or until no request is in progress. */
+  /** Callers waiting for this node to observe a requested change, or for all in-flight requests to finish. */
   readonly #waiters: Waiters;
-  /** The number of requests that were passed to the driver and are not answered yet. */
+  /** The number of requests that have been passed to the driver but not yet answered. */
   #attempts = 0;
   #ended: RaftError | null = null;
 
@@ -49,19 +49,19 @@ export class Requests {
     this.#leaders.stepped(before, after);
   }
 
-  /** Makes all requests that wait for a leader try again now. */
+  /** Immediately retries all requests that are waiting for a leader. */
   retryNow(): void {
     this.#leaders.served();
   }
 
-  /** Ends the wait of all requests with this error, because the node has stopped. */
+  /** Fails all waiting requests with this error, because the node has stopped. */
   end(error: RaftError): void {
     this.#ended = error;
     this.#waiters.check();
     this.#leaders.end();
   }
 
-  /** Sends a request to the leader, and again while no leader is found: see `retried`. */
+  /** Sends a request to the leader, retrying while there is none. See `retried`. */
   ask(request: Request, options: RequestOptions): Promise<Place> {
     return this.#retried(options, (leftMs) => this.#attempt(request, leftMs));
   }
@@ -73,8 +73,8 @@ export class Requests {
   }
 
   /**
-   * Requests a change by calling `ask`, and resolves once this node sees the change, even if the answer is lost. If the change seems to be done
-   * already, the node's state may be outdated. Then the method also waits for the answer.
+   * Requests a change by calling `ask`, and resolves once this node observes the change, even if the response is lost. If the change appears to be in
+   * place already, this also waits for the response, because the node's state may be stale.
    */
   async reach(goal: Goal, timeoutMs: number, ask: () => Promise<unknown>): Promise<void> {
     let answer: 'none' | 'done' | { readonly error: unknown } = 'none';
@@ -103,8 +103,8 @@ export class Requests {
   }
 
   /**
-   * Sends a request for a change to the leader, like `ask`. If the answer is lost, this node catches up with the cluster, and looks for the change in
-   * its own state. It repeats that while a later leader may still complete the change.
+   * Like `ask`, but for a cluster change. If the response is lost, this node catches up with the cluster and checks its own state for the change. It
+   * keeps checking as long as a later leader could still complete the change.
    */
   async askFor(goal: Goal, request: Request, options: RequestOptions): Promise<void> {
     const { clock } = this.#ports;
@@ -124,7 +124,7 @@ export class Requests {
     }
   }
 
-  /** Ends the requests that wait for a leader. Resolves once all others are answered, or after the time-out. */
+  /** Fails the requests that are waiting for a leader. Resolves once all other requests have been answered or the timeout expires. */
   async finish(timeoutMs: number): Promise<void> {
     this.#leaders.end();
     await this.#waiters.until(() => this.#attempts === 0 || null, { timeoutMs, late: () => true });
@@ -136,14 +136,14 @@ export class Requests {
   }
 
   async #retried(options: RequestOptions, attempt: (leftMs: number) => Promise<Place>): Promise<Place> {
-    // `driver` throws if the node does not run.
+    // `driver` throws if the node is not running.
     this.#ports.driver();
     return await retried(this.#ports.clock, this.#leaders, options, (leftMs) =>
       this.#counted(() => attempt(leftMs).catch((error: unknown) => this.#explain(error))),
     ).catch((error: unknown) => this.#blame(error));
   }
 
-  /** Sends a request once. If the answer to a stamped message is lost, this node's own state may prove that the message was delivered. */
+  /** Sends a request once. If the response to a stamped message is lost, the local state may still prove that the message was delivered. */
   async #attempt(request: Request, leftMs: number): Promise<Place> {
     const { clock, driver } = this.#ports;
     try {
@@ -158,8 +158,8 @@ export class Requests {
   }
 
   /**
-   * Throws the given error of a request, or a clearer one if the members refuse this node. The request is not repeated then, because this node will
-   * find no leader.
+   * Rethrows a request's error, or throws a more specific one if the other members reject this node. In that case the request is not retried, because
+   * this node will never find a leader.
    */
   #explain(error: unknown): never {
     const exclusion = this.#ports.exclusion();
@@ -168,8 +168,8 @@ export class Requests {
   }
 
   /**
-   * Throws the error of a request that has finally failed. If this node still knows no leader, the error also says which members are not connected,
-   * and why.
+   * Throws a request's final error. If this node still knows of no leader, the error also lists the disconnected members and why they are
+   * disconnected.
    */
   #blame(error: unknown): never {
     const state = this.#ports.state();

@@ -1,33 +1,33 @@
 import { type Clock, nowMs } from '../base/clock.ts';
 import { RaftError } from './errors.ts';
 
-/** The codes of errors that a later attempt may avoid, because there will soon be a new leader or less load. */
+/** The error codes worth retrying, because a new leader will soon be elected or the load will drop. */
 const transient = ['no-leader', 'not-leader', 'leadership-lost', 'transferring', 'leader-too-new', 'overloaded'];
 
-/** Holds back requests that found no leader, until another attempt may succeed. */
+/** Holds back requests that found no leader until a retry might succeed. */
 export interface Pause {
-  /** Returns a mark for the present moment. A request calls this before each attempt, and passes the mark to `after`. */
+  /** Returns a marker for the current moment. A request calls this before each attempt and passes the marker to `after`. */
   mark(): number;
-  /** Resolves once there is news of a leader since the moment `mark`, so that another attempt may succeed. Also resolves after the time-out. */
+  /** Resolves once the leader status has changed since `mark`, meaning that a retry might succeed. Also resolves when the timeout expires. */
   after(mark: number, timeoutMs: number): Promise<void>;
-  /** Called when a request has succeeded after it was held back. */
+  /** Called when a held-back request succeeds. */
   served(): void;
 }
 
 export interface RequestOptions {
   readonly timeoutMs: number;
-  /** Whether the request may be repeated although an earlier attempt may have taken effect. */
+  /** Whether the request is safe to retry even if an earlier attempt may have taken effect. */
   readonly isIdempotent: boolean;
 }
 
-/** The time-out of the first attempt of an idempotent request, in milliseconds. It doubles with each attempt, to spare a slow cluster. */
+/** The timeout for an idempotent request's first attempt, in milliseconds. It doubles with each attempt to avoid overloading a slow cluster. */
 const firstAttemptMs = 1000;
 
 /**
- * Repeats a request until it succeeds, fails with a final error, or runs out of time. An idempotent request is also repeated
- * if its answer is late; any other request waits for the answer to its first attempt.
+ * Retries a request until it succeeds, fails permanently, or runs out of time. An idempotent request is also retried if its response is late; any
+ * other request keeps waiting for the response.
  *
- * After the time-out it fails with the last error if no attempt can have taken effect, and otherwise with `timeout`.
+ * When time runs out, rejects with the last error if no attempt could have taken effect, and with `timeout` otherwise.
  */
 export async function retried<T>(
   clock: Clock,
@@ -49,7 +49,7 @@ export async function retried<T>(
       if (!(error instanceof RaftError)) throw error;
       const isSilent = isIdempotent && error.code === 'timeout';
       if (isSilent) mostMs *= 2;
-      // The request may have taken effect by an earlier attempt, even if this attempt had no effect.
+      // An earlier attempt may have taken effect even if this one did not.
       if (!isSilent && !transient.includes(error.code)) {
         throw uncertain ? error.indefinite() : error;
       }
@@ -58,7 +58,7 @@ export async function retried<T>(
       hasWaited = true;
       const leftMs = endMs - nowMs(clock);
       if (!isSilent && leftMs > 0) await pause.after(mark, leftMs);
-      // If the process was paused, it may wake up only after the end of the time-out.
+      // If the process was paused, the deadline may have passed by the time it resumes.
       if (nowMs(clock) >= endMs) throw uncertain ? timeoutAfter(timeoutMs, error) : error;
     }
   }

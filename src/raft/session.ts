@@ -7,25 +7,25 @@ import { rememberedMessages } from './protocol/applied.ts';
 import type { Stamp } from './protocol/messages.ts';
 import { Waiters } from './waiters.ts';
 
-/** The functions of the node that a session uses. */
+/** The node functionality that a session depends on. */
 export interface SessionPorts<Result> {
   readonly clock: Clock;
   readonly defaultTimeoutMs: number;
-  /** Counts the memory of a waiting message while `wait` lasts. Rejects with `overloaded` above the node's limit. */
+  /** Counts a pending message's memory toward the node's limit until `wait` settles. Rejects with `overloaded` if the limit would be exceeded. */
   held<T>(bytes: number, wait: () => Promise<T>): Promise<T>;
-  /** Sends a message with its stamp (session and number) until it is answered. Resolves to the position of the message. */
+  /** Sends a message with its stamp (session and sequence number), retrying until it is answered. Resolves to the message's position. */
   send(payload: Uint8Array, stamp: Stamp, timeoutMs: number): Promise<number>;
-  /** Broadcasts a message by calling `broadcast`, and waits for the state machine's result of that message. */
+  /** Broadcasts a message by calling `broadcast`, then waits for the state machine's result for that message. */
   resultOf(broadcast: (timeoutMs: number) => Promise<number>, timeoutMs: number): Promise<AppliedMessage<Result>>;
 }
 
-/** A session delivers each of its messages exactly once, however often it is sent (dissertation, section 6.3). */
+/** A session delivers each of its messages exactly once, no matter how many times it is sent (dissertation, section 6.3). */
 export class Session<Result = unknown> {
   readonly id: number;
   readonly #ports: SessionPorts<Result>;
-  /** The numbers of the messages whose outcome is not known yet, in ascending order. */
+  /** The sequence numbers of messages whose outcome is still unknown, in ascending order. */
   readonly #open = new Set<number>();
-  /** The broadcasts that wait because too many messages of the session have no answer yet. */
+  /** The broadcasts that are blocked because the session has too many unanswered messages. */
   readonly #waiters: Waiters;
   #last = 0;
 
@@ -37,11 +37,10 @@ export class Session<Result = unknown> {
   }
 
   /**
-   * Broadcasts a message, and repeats that until it is delivered. Resolves to its position. Rejects with:
-   * - `timeout`: the message may still be delivered, but only once. Use `message` to be able to send it again.
-   * - `overloaded`: 100 messages of the session have no answer, and none was answered in time. This one was not sent.
-   * - `session-expired`: other sessions have replaced this one, because it was not used for long. The message may or may not
-   *   have been delivered.
+   * Broadcasts a message, retrying until it is delivered. Resolves to its position. Rejects with:
+   * - `timeout`: the message may still be delivered, but at most once. Use `message` instead if you need to resend it.
+   * - `overloaded`: the session has 100 unanswered messages, and none was answered in time. This message was not sent.
+   * - `session-expired`: the session was idle for too long and was evicted to make room for others. The message may or may not have been delivered.
    */
   async broadcast(payload: Uint8Array, timeoutMs: number = this.#ports.defaultTimeoutMs): Promise<number> {
     const message = this.message(payload);
@@ -52,12 +51,12 @@ export class Session<Result = unknown> {
     }
   }
 
-  /** Like `broadcast`, and also waits for the result of this node's state machine: see `apply` of `Raft`. */
+  /** Like `broadcast`, but also waits for the result from this node's state machine. See `Raft.apply`. */
   async apply(payload: Uint8Array, timeoutMs: number = this.#ports.defaultTimeoutMs): Promise<AppliedMessage<Result>> {
     return await this.#ports.resultOf((leftMs) => this.broadcast(payload, leftMs), timeoutMs);
   }
 
-  /** Creates a message that can be broadcast again after a time-out, and is still delivered only once. */
+  /** Creates a message that can be rebroadcast after a timeout and will still be delivered only once. */
   message(payload: Uint8Array): SessionMessage {
     const kept = copied(payload);
     return new SessionMessage(this.#ports.defaultTimeoutMs, {
@@ -68,7 +67,7 @@ export class Session<Result = unknown> {
     });
   }
 
-  /** Waits until the session may send another message. Resolves to the number of that message, and to the part of `timeoutMs` that is left. */
+  /** Waits until the session may send another message. Resolves to that message's sequence number and the time remaining from `timeoutMs`. */
   async #number(bytes: number, timeoutMs: number): Promise<{ readonly sequence: number; readonly leftMs: number }> {
     const { clock } = this.#ports;
     const endMs = nowMs(clock) + timeoutMs;
@@ -96,21 +95,24 @@ export class Session<Result = unknown> {
     return this.#oldest() + rememberedMessages <= this.#last + 1;
   }
 
-  /** The number of the first message without a known outcome, or else of the next message. The cluster remembers 100 messages from this number on. */
+  /**
+   * Returns the lowest sequence number whose outcome is unknown, or the next sequence number if there is none. The cluster remembers 100 messages
+   * starting at this number.
+   */
   #oldest(): number {
     const [first = this.#last + 1] = this.#open;
     return first;
   }
 }
 
-/** The functions of a session that its messages call. */
+/** The session operations that a `SessionMessage` depends on. */
 interface Numbered {
   number(timeoutMs: number): Promise<{ readonly sequence: number; readonly leftMs: number }>;
   send(sequence: number, timeoutMs: number): Promise<number>;
   release(sequence: number): void;
 }
 
-/** A message of a session. It keeps its number, so that it is delivered once however often it is broadcast. */
+/** A message within a session. It keeps its sequence number, so it is delivered only once no matter how many times it is broadcast. */
 export class SessionMessage {
   readonly #defaultTimeoutMs: number;
   readonly #session: Numbered;
@@ -126,9 +128,8 @@ export class SessionMessage {
   }
 
   /**
-   * Like `broadcast` of the session. May be called again after `timeout` or another error that is not `definite`. A call
-   * during another one waits for the same outcome. The session can send at most 99 further messages until the outcome of
-   * this one is known or `giveUp` is called.
+   * Like `Session.broadcast`. May be called again after `timeout` or any other error that is not `definite`. Concurrent calls share the same outcome.
+   * The session can send at most 99 more messages until this message's outcome is known or `giveUp` is called.
    */
   async broadcast(timeoutMs: number = this.#defaultTimeoutMs): Promise<number> {
     checkTimeout('timeoutMs', timeoutMs);
@@ -141,7 +142,7 @@ export class SessionMessage {
     return await this.#underWay;
   }
 
-  /** Frees the message's place in the session. It cannot be broadcast again, but an earlier broadcast may still take effect. */
+  /** Releases the message's slot in the session. The message cannot be broadcast again, but an earlier broadcast may still take effect. */
   giveUp(): void {
     this.#givenUp = true;
     if (this.#sequence !== null) this.#session.release(this.#sequence);
@@ -161,7 +162,7 @@ export class SessionMessage {
     try {
       this.#position = await this.#session.send(this.#sequence, leftMs);
     } catch (error) {
-      // After an error in `finalCodes`, a retry would get the same answer.
+      // Errors in `finalCodes` are permanent, so a retry would get the same response.
       if (error instanceof RaftError && finalCodes.includes(error.code)) this.giveUp();
       throw error;
     }

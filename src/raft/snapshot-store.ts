@@ -5,17 +5,17 @@ import type { SnapshotSource } from './application-queue.ts';
 import type { NodeId, SnapshotMeta } from './protocol/messages.ts';
 import type { SnapshotPiece, Storage, StoredPiece } from './storage/storage.ts';
 
-/** Large snapshots are read and written in pieces of this length, so that the node can do other work between them. */
+/** The chunk size for reading and writing large snapshots, in bytes. The node can do other work between chunks. */
 const pieceBytes = 1024 * 1024;
-/** The initial length of the buffer for a piece. Most states are much smaller than a piece, and allocating a whole one for each would take time. */
+/** The initial size of the chunk buffer. Most states are much smaller than a chunk, and allocating a full-size buffer for each one would be slow. */
 const firstPieceBytes = 16 * 1024;
-/** The maximum pause between two pieces when a snapshot is stored, in milliseconds. The node writes its log during the pauses. */
+/** The maximum pause between chunks when storing a snapshot, in milliseconds. The pauses let the node write its log. */
 const mostRestMs = 20;
-/** The time in milliseconds within which a follower must acknowledge a piece of a snapshot, so that the next piece is longer. */
+/** If a follower acknowledges a snapshot chunk within this many milliseconds, the next chunk is larger. */
 const quickMs = 100;
 /**
- * The time in milliseconds after which a snapshot no longer counts as being sent if the follower asks for no further piece. The follower then has
- * the whole snapshot or is down.
+ * A snapshot transfer counts as finished if the follower requests no further chunk for this many milliseconds. By then, the follower either has the
+ * entire snapshot or is down.
  */
 const sendingMs = 2000;
 
@@ -31,17 +31,14 @@ export class SnapshotStore {
   readonly #clock: Clock;
   readonly #failed: (error: ChaosError) => void;
   readonly #received: { readonly piece: StoredPiece; readonly stored: () => void }[] = [];
-  /**
-   * The last piece of a snapshot that each follower got: the position at which the piece ends, its maximum length, and the time at which it was
-   * sent.
-   */
+  /** The last snapshot chunk sent to each follower: its end offset, its maximum size, and when it was sent. */
   readonly #sent = new Map<NodeId, { readonly end: number; readonly maxBytes: number; readonly atMs: number }>();
   #receiving = false;
-  /** The functions that `whenFewWait` will call once enough of the received pieces are stored. */
+  /** The callbacks passed to `whenFewWait`, to be called once enough received chunks have been stored. */
   readonly #whenFewWait: (() => void)[] = [];
   #saving = false;
   #times: SnapshotTimes = { count: 0, lastMs: 0 };
-  /** The number of calls of `hold` without a `release`. While this number is not 0, no received snapshot may replace the stored ones. */
+  /** The number of `hold` calls not yet matched by a `release`. While this is nonzero, a received snapshot must not replace the stored ones. */
   #holds = 0;
 
   constructor(storage: Storage, clock: Clock, failed: (error: ChaosError) => void) {
@@ -81,7 +78,7 @@ export class SnapshotStore {
     );
   }
 
-  /** Joins the application's pieces, which may be very short, to longer pieces for the storage. Pauses after each, so that the log can be written. */
+  /** Coalesces the application's chunks, which may be very small, into larger ones for storage. Pauses after each write to let log writes through. */
   async #saveInPieces(snapshot: SnapshotMeta, state: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<void> {
     let gathered = new Uint8Array(firstPieceBytes);
     let [offset, length] = [0, 0];
@@ -93,11 +90,11 @@ export class SnapshotStore {
     };
     for await (const given of state) {
       for (let at = 0; at < given.length; ) {
-        // A full piece is written only when more data follows. Otherwise it is the last piece, and must be marked as such.
+        // Write a full chunk only when more data follows. Otherwise it is the last chunk and must be marked as such.
         if (length === pieceBytes) {
           const startedMs = nowMs(this.#clock);
           await save(false);
-          // The pause is as long as the write took, but at most `mostRestMs`.
+          // Pause for as long as the write took, up to `mostRestMs`.
           await sleep(this.#clock, Math.min(mostRestMs, nowMs(this.#clock) - startedMs));
         }
         if (length === gathered.length) {
@@ -114,13 +111,13 @@ export class SnapshotStore {
     await save(true);
   }
 
-  /** Stores the next piece of a snapshot from a leader. `stored` is called once the snapshot is complete and durable. */
+  /** Stores the next chunk of a leader's snapshot. Calls `stored` once the snapshot is complete and durable. */
   receive(piece: StoredPiece, stored: () => void): void {
     this.#received.push({ piece, stored });
     if (!this.#receiving) this.#receiveNext();
   }
 
-  /** Calls `act` once at most 4 MiB of received pieces wait for the storage. That is usually at once. */
+  /** Calls `act` as soon as no more than 4 MiB of received chunks are waiting to be stored, which is usually immediately. */
   whenFewWait(act: () => void): void {
     this.#whenFewWait.push(act);
     this.#tellIfFewWait();
@@ -133,7 +130,7 @@ export class SnapshotStore {
 
   #receiveNext(): void {
     const [next] = this.#received;
-    // The last piece completes a snapshot, which then replaces the stored ones. So this piece waits while `hold` protects them.
+    // The last chunk completes a snapshot, which then replaces the stored ones. It must therefore wait while `hold` is protecting them.
     const isReady = next !== undefined && !(next.piece.last && this.#holds > 0);
     this.#receiving = isReady;
     if (!isReady) return;
@@ -150,8 +147,8 @@ export class SnapshotStore {
   }
 
   /**
-   * Reads the next piece of a snapshot for a follower. The first piece is short, because a long one delays the heartbeats that are sent after it.
-   * Pieces become longer while the follower answers quickly.
+   * Reads the next snapshot chunk for a follower. The first chunk is small, because a large one would delay the heartbeats queued behind it. Chunks
+   * grow as long as the follower responds quickly.
    */
   readFor(
     to: NodeId,
@@ -175,16 +172,13 @@ export class SnapshotStore {
     });
   }
 
-  /**
-   * Whether a snapshot is being sent to a follower. The node then delays its next snapshot, because the follower might have to start again with
-   * that one.
-   */
+  /** Whether a snapshot is being sent to a follower. If so, the node postpones its next snapshot, which could force the follower to start over. */
   get sends(): boolean {
     const now = nowMs(this.#clock);
     return [...this.#sent.values()].some(({ atMs }) => now - atMs < sendingMs);
   }
 
-  /** Prevents received snapshots from replacing the stored ones. Each call needs a call of `release`. */
+  /** Prevents received snapshots from replacing the stored ones. Each call must be matched by a call to `release`. */
   hold(): void {
     this.#holds++;
   }
@@ -194,7 +188,7 @@ export class SnapshotStore {
     if (!this.#receiving) this.#receiveNext();
   }
 
-  /** The data of the stored snapshot with this index. If the snapshot is missing, the node fails. */
+  /** Returns a reader for the stored snapshot with this index. If the snapshot is missing, the node fails. */
   source(index: number): SnapshotSource {
     const readWhole = async (): Promise<Uint8Array> => {
       const pieces: Uint8Array[] = [];

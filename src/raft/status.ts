@@ -3,48 +3,48 @@ import { isJoint, latestConfiguration, settledConfiguration } from './protocol/c
 import type { Configuration, NodeId, Standing } from './protocol/messages.ts';
 import { leaderOf, type Progress, type Role, type State } from './protocol/state.ts';
 
-/** The state of a node. If the node is cut off from the others, its view of the cluster may be outdated. */
+/** A node's status. If the node is partitioned from the others, its view of the cluster may be stale. */
 export interface RaftStatus {
   readonly self: NodeId;
   /** Whether another member has told this node that it was removed. */
   readonly isRemoved: boolean;
-  /** The number of starts of this node, including this one. */
+  /** The number of times this node has started, including this time. */
   readonly boot: number;
   /**
-   * The random id of the cluster's log, the same on all members. Null while this node has committed nothing, and in clusters
-   * that began with version 1 of the protocol between peers.
+   * The random ID of the cluster's log, which is the same on all members. Null until this node has committed an entry, and always null in clusters
+   * created with version 1 of the peer protocol.
    */
   readonly logId: number | null;
   readonly role: Role['name'];
   readonly term: number;
   /** The leader, as far as this node knows. */
   readonly leader: NodeId | null;
-  /** The index of the last log entry, committed or not. An index counts all entries, a position only messages. */
+  /** The index of the last log entry, committed or not. An index counts all entries, whereas a position counts only messages. */
   readonly lastIndex: number;
-  /** The index of the last durable entry. If it stays behind `lastIndex`, the disk is slow or hangs. */
+  /** The index of the last durable entry. If it keeps lagging behind `lastIndex`, the disk is slow or hung. */
   readonly durableIndex: number;
-  /** The oldest disk call in progress, if it has taken at least 5 seconds; else null. */
+  /** The oldest disk call in progress if it has been running for at least 5 seconds, otherwise null. */
   readonly hangingDisk: HangingCall | null;
   /** The index of the last entry that this node knows to be committed. */
   readonly commitIndex: number;
-  /** The position of the last message that this node has applied. Positions count only messages, not the other entries of the log. */
+  /** The position of the last message that this node has applied. Positions count only messages, not other log entries. */
   readonly position: number;
-  /** The index of the last entry in the stored snapshot; 0 if there is none. */
+  /** The last index covered by the stored snapshot, or 0 if there is no snapshot. */
   readonly snapshotIndex: number;
-  /** The members in the latest configuration of this node's log. It is in force even if it is not committed. */
+  /** The members of the latest configuration in this node's log. A configuration takes effect even before it is committed. */
   readonly members: readonly MemberStatus[];
   /**
-   * The `clientAddress` of each member that has one, by name. This node learns the address of another member when that member connects to
-   * it, as the leader does.
+   * The `clientAddress` of each member that has one, keyed by name. This node learns a member's address when that member connects to it, which the
+   * leader always does.
    */
   readonly clientAddresses: Readonly<Record<NodeId, string>>;
-  /** Whether this node knows that the configuration with these `members` is committed. Otherwise another leader may still replace it. */
+  /** Whether this node knows that the configuration in `members` is committed. If not, another leader may still overwrite it. */
   readonly membersAreCommitted: boolean;
-  /** The change of the membership in progress, as far as this node knows; else null. */
+  /** The membership change in progress, or null if this node knows of none. */
   readonly change: ChangeStatus | null;
-  /** The next leader, if this node is transferring its leadership; else null. */
+  /** The target of this node's leadership transfer, or null if no transfer is in progress. */
   readonly transferringTo: NodeId | null;
-  /** On a leader, the state of each other member, in the order of `members`. Null on other nodes. */
+  /** On the leader, the status of every other member, in `members` order. Null on all other nodes. */
   readonly followers: readonly FollowerStatus[] | null;
 }
 
@@ -56,27 +56,30 @@ export interface MemberStatus {
 
 export interface ChangeStatus {
   /**
-   * - `catching-up`: new voters receive the log, and only the old voters decide.
-   * - `joint`: decisions need a majority of the old voters and one of the new voters.
+   * - `catching-up`: the new voters are catching up on the log, and only the old voters decide.
+   * - `joint`: decisions require separate majorities of the old and the new voters.
    * - `settling`: the new voters decide alone, but their configuration is not committed yet.
    *
-   * Only the leader that received the request shows `catching-up` and `settling`.
+   * Only the leader that received the request reports `catching-up` and `settling`.
    */
   readonly stage: 'catching-up' | 'joint' | 'settling';
-  /** The future members. */
+  /** The membership once the change is complete. */
   readonly target: readonly MemberStatus[];
 }
 
 export interface FollowerStatus {
   readonly id: NodeId;
   readonly standing: Standing;
-  /** Whether the follower has answered within about the last election time-out. A new leader first reports true for every follower. */
+  /** Whether the follower has responded within roughly the last election timeout. A new leader initially reports true for every follower. */
   readonly answers: boolean;
-  /** The index of the last entry that is known to be durable on the follower; 0 if nothing is known yet. */
+  /** The index of the last entry known to be durable on the follower, or 0 if nothing is known yet. */
   readonly match: number;
   /** The number of entries in the leader's log after `match`. */
   readonly lag: number;
-  /** The snapshot that the follower is receiving, because the leader's log no longer has the entries that the follower needs; else null. */
+  /**
+   * The snapshot that the follower is receiving, or null if there is none. A snapshot is sent when the leader has already compacted the entries that
+   * the follower needs.
+   */
   readonly snapshot: { readonly index: number; readonly takenBytes: number } | null;
 }
 
@@ -110,7 +113,7 @@ export function statusOf(
     change: changeOf(state),
     transferringTo: role.name === 'leader' ? (role.transfer?.to ?? null) : null,
     followers: role.name === 'leader' ? followersOf(state, role.progress) : null,
-    // V8 would make a new hidden class for each status if these fields were the first ones.
+    // These fields must not come first, or V8 would create a new hidden class for each status object.
     ...surroundings,
   };
 }
@@ -134,7 +137,7 @@ function followersOf(state: State, progress: readonly Progress[]): FollowerStatu
   });
 }
 
-/** Chooses the next leader when the present one stops: among the voters that answer, the one with the longest confirmed log. Null if none answers. */
+/** Chooses a successor for a leader that is stopping: the responsive voter with the highest match index. Returns null if no voter is responsive. */
 export function successorOf(followers: readonly FollowerStatus[]): NodeId | null {
   let best: FollowerStatus | null = null;
   for (const follower of followers) {

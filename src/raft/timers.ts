@@ -3,27 +3,28 @@ import type { Random } from '../base/random.ts';
 import type { TimerName } from './protocol/events.ts';
 
 export interface Timing {
-  /** The range from which each election time-out is drawn, in milliseconds. It must be the same on all nodes. See section 5.2 of the Raft paper. */
+  /** The range from which each election timeout is drawn, in milliseconds. It must be the same on all nodes. See section 5.2 of the Raft paper. */
   readonly electionTimeoutMs: readonly [low: number, high: number];
   /**
-   * The interval between a leader's heartbeats: at most half of the shortest election time-out. The default is 75 ms, or a quarter of that
-   * time-out if it is less.
+   * The interval between a leader's heartbeats. It must be at most half the minimum election timeout. Defaults to 75 ms or a quarter of that timeout,
+   * whichever is less.
    */
   readonly heartbeatIntervalMs: number;
 }
 
 /**
- * The default time-outs, for a local network. An election time-out should be much longer than the delivery of a message (Raft paper, section 5.6).
+ * The default timeouts, suitable for a local network. The election timeout should be much longer than the message delivery time (Raft paper, section
+ * 5.6).
  */
 export const defaultTiming: Timing = { electionTimeoutMs: [300, 600], heartbeatIntervalMs: 75 };
 
-/** The delay in milliseconds above which a timer counts as late. Timers are late if the process was busy or paused. */
+/** A timer counts as late if it fires more than this many milliseconds after its deadline. This happens when the process was busy or paused. */
 const lateMs = 10;
 
 /**
- * The election timer and the heartbeat timer of a node.
+ * A node's election and heartbeat timers.
  *
- * A timer that fires late is started once more, for 1 ms. Messages that arrived during the delay are handled in that time.
+ * A timer that fires late is rearmed once for 1 ms, so that messages that arrived during the delay are handled first.
  */
 export class Timers {
   readonly #clock: Clock;
@@ -39,7 +40,7 @@ export class Timers {
     this.#fired = fired;
   }
 
-  /** Starts or restarts a timer. `factor` multiplies its usual duration. */
+  /** Starts or restarts a timer, scaling its usual duration by `factor`. */
   set(name: TimerName, factor = 1): void {
     this.cancel(name);
     this.#start(name, factor * this.#drawMs(name));

@@ -2,14 +2,14 @@ import type { Clock, Timer } from '../base/clock.ts';
 
 export interface TimeLimit<T> {
   readonly timeoutMs: number;
-  /** The function to call after the time-out. The wait ends with its result, or with the error that it throws. */
+  /** Called when the timeout expires. The wait resolves to its return value, or rejects with the error it throws. */
   readonly late: () => T;
 }
 
-/** Callers that wait for something to happen on this node, oldest first. */
+/** The callers waiting for a condition on this node, oldest first. */
 export class Waiters {
   readonly #clock: Clock;
-  /** For each waiting caller, a function that checks its condition, and ends the wait if the condition is met. */
+  /** One function per waiting caller. Each checks the caller's condition and ends the wait if it is met. */
   readonly #waiting = new Set<() => void>();
 
   constructor(clock: Clock) {
@@ -20,7 +20,7 @@ export class Waiters {
     return this.#waiting.size;
   }
 
-  /** Waits until `look` returns a result that is not null, and resolves to that result. Calls `look` at once, and again at each call of `check`. */
+  /** Resolves to the first non-null result of `look`. Calls `look` immediately, and again on every call to `check`. */
   until<T>(look: () => T | null, limit: TimeLimit<T> | null = null): Promise<T> {
     return this.#clock.promise((resolve, reject) => {
       let timer: Timer | null = null;
@@ -43,7 +43,7 @@ export class Waiters {
     });
   }
 
-  /** Calls the `look` functions of all waiting callers, or only of the `most` callers that have waited longest. */
+  /** Calls the `look` function of each waiting caller, oldest first, for up to `most` callers. */
   check(most = Number.POSITIVE_INFINITY): void {
     let left = most;
     for (const attempt of this.#waiting) {

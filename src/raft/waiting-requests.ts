@@ -3,7 +3,7 @@ import { type Callback, failure, type Outcome, success } from '../base/errors.ts
 import { errorOfAnswer, RaftError } from './errors.ts';
 import type { Answer } from './protocol/messages.ts';
 
-/** The place of a request in the log. `index` counts all entries, and `position` only messages. */
+/** A request's place in the log. `index` counts all entries, while `position` counts only messages. */
 export interface Place {
   readonly index: number;
   readonly position: number;
@@ -14,14 +14,14 @@ interface Waiter {
   readonly timeout: Timer;
 }
 
-/** The callers that wait for the answer to one request of the protocol. */
+/** The callers waiting for the answer to a single protocol request. */
 interface Group {
-  /** The id of the request. Null until the protocol gets the request. */
+  /** The request id; null until the request is submitted to the protocol. */
   requestId: number | null;
   readonly waiters: Set<Waiter>;
 }
 
-/** The requests that the protocol has not answered yet. Reads of the same turn of the event loop share one request. */
+/** The requests that the protocol has not answered yet. Reads issued in the same event loop turn share one request. */
 export class WaitingRequests {
   readonly #clock: Clock;
   readonly #boot: number;
@@ -31,8 +31,8 @@ export class WaitingRequests {
   #last = 0;
 
   /**
-   * `boot` is the number of times that the node was started, and makes request ids unique after restarts. `gaveUp` is called with the id of a
-   * request when all its callers have timed out.
+   * `boot` is the number of times the node has started, and keeps request ids unique across restarts. `gaveUp` is called with a request's id once all
+   * of its callers have timed out.
    */
   constructor(clock: Clock, boot: number, gaveUp: (requestId: number) => void) {
     this.#clock = clock;
@@ -40,19 +40,19 @@ export class WaitingRequests {
     this.#gaveUp = gaveUp;
   }
 
-  /** Adds a request and returns its id. `done` gets the answer, or an error after the time-out. */
+  /** Adds a request and returns its id. `done` receives the answer, or an error if the request times out. */
   add(timeoutMs: number, done: Callback<Place>): number {
     const group = newGroup();
     this.#join(group, timeoutMs, done);
     return this.#register(group);
   }
 
-  /** Adds a read to the current group of reads. All reads of a group share one request. */
+  /** Adds a read to the current read group. All reads in a group share one request. */
   addRead(timeoutMs: number, done: Callback<Place>): void {
     this.#join(this.#nextReads, timeoutMs, done);
   }
 
-  /** Closes the current group of reads, so that later reads join a new one. Returns the request id of the group, or null if the group is empty. */
+  /** Closes the current read group, so that later reads join a new one. Returns the group's request id, or null if the group is empty. */
   takeReads(): number | null {
     const group = this.#nextReads;
     if (group.waiters.size === 0) return null;
@@ -71,7 +71,7 @@ export class WaitingRequests {
     if (group !== undefined) end(group, outcome);
   }
 
-  /** Ends all requests with this error. */
+  /** Fails all pending requests with `error`. */
   endAll(error: RaftError): void {
     const groups = [...this.#groups.values(), this.#nextReads];
     this.#groups.clear();

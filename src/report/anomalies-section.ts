@@ -23,8 +23,8 @@ interface Context {
 }
 
 /**
- * Lists the anomalies, each with a sentence, a picture of the contradiction, and the operations that prove it. Empty if there are none.
- * `timeline` is the page's timeline if it has one, `story` the events that led to the first anomaly.
+ * Lists the anomalies, each with a one-sentence description, a diagram of the contradiction and the operations that prove it. Renders nothing if
+ * there are no anomalies. `timeline` is the page's timeline, if any. `story` shows the events that led to the first anomaly.
  */
 export function anomaliesSection({ results, operations }: Judged, timeline: Timeline | null, story: Part = null): Part {
   const { anomalies } = results;
@@ -40,11 +40,11 @@ ${remainder(anomalies.slice(mostAnomalies))}</section>`;
 
 interface Shown {
   readonly anomaly: Anomaly;
-  /** The id of the anomaly, as on the timeline: `A1`, `A2` and so on. */
+  /** The anomaly's id as shown on the timeline: `A1`, `A2` and so on. */
   readonly id: string;
 }
 
-/** Shows the first anomaly of a kind in full. The others are collapsed, because they usually have the same cause. */
+/** Shows the first anomaly of a given kind in full. The others are collapsed, because they usually have the same cause. */
 function ofKind(kind: string, shown: readonly Shown[], context: Context): Part {
   const entries = shown
     .filter(({ anomaly }) => anomaly.kind === kind)
@@ -54,7 +54,7 @@ function ofKind(kind: string, shown: readonly Shown[], context: Context): Part {
   return html`${first}<details class="others"><summary>${others.length} more of the kind <b>${kind}</b></summary>${others}</details>`;
 }
 
-/** The number of anomalies of each kind, including those that a checker only counted. */
+/** Counts the anomalies of each kind, including those that a checker counted but did not list. */
 export function kinds(results: Results): Map<string, number> {
   const tally = new Map<string, number>();
   const count = (kind: string, more: number): void => void tally.set(kind, (tally.get(kind) ?? 0) + more);
@@ -96,7 +96,7 @@ function nodesOf({ nodes }: Anomaly): Part {
   return nodes !== undefined && nodes.length > 0 && html` <span class="note">Seen on ${nodes.join(', ')}</span>`;
 }
 
-/** The remaining facts about an anomaly, collapsed. Facts already visible in its picture are left out. */
+/** Renders an anomaly's remaining facts in a collapsed section, omitting those already shown in its diagram. */
 function details({ details: facts = {} }: Anomaly, isPictured: boolean): Part {
   const told = Object.entries(facts).filter(([name]) => !isPictured || !pictured.includes(name));
   if (told.length === 0) return null;
@@ -106,10 +106,10 @@ function details({ details: facts = {} }: Anomaly, isPictured: boolean): Part {
 
 const pictured: readonly string[] = ['transactions', 'edges', 'order'];
 
-/** The maximum number of transactions that are drawn of a cycle. The complete cycle is in results.json. */
+/** The maximum number of transactions drawn per cycle. The complete cycle is in results.json. */
 const mostShown = 12;
 
-/** Draws a cycle of transactions: what each did, and why it comes before the next one. Null if there is no cycle. */
+/** Draws a cycle of transactions, showing what each one did and why it precedes the next. Returns null if there is no cycle. */
 export function cyclePicture(anomaly: Anomaly, pairOf: PairOf): Html | null {
   const members = membersOf(anomaly, pairOf);
   if (members.length === 0) return null;
@@ -132,7 +132,7 @@ function legend(members: readonly Member[]): Html {
   return html`<ul class="kinds note">${entries}</ul>`;
 }
 
-/** A transaction of a cycle, and why it must come before the next one. */
+/** A transaction in a cycle, with the reason it must precede the next one. */
 interface Member {
   readonly name: string;
   readonly pair: Pair | undefined;

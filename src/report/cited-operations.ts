@@ -11,7 +11,7 @@ import { operationId } from './timeline.ts';
 /** The maximum number of operations shown for one anomaly. */
 export const mostCited = 24;
 
-/** A function that finds an operation by the index of its invocation or of its completion. */
+/** Looks up an operation by its invocation index or completion index. */
 export type PairOf = (index: number) => Pair | undefined;
 
 export function pairsOf(operations: readonly Operation[]): PairOf {
@@ -26,7 +26,7 @@ export function pairsOf(operations: readonly Operation[]): PairOf {
   };
 }
 
-/** The client of an operation, such as `process 3 on n1`. */
+/** Describes the client that issued an operation, such as `process 3 on n1`. */
 export function clientOf({ invocation, completion }: Pair): string {
   const node = completion?.node ?? invocation.node;
   const process = sessionOf(invocation);
@@ -35,8 +35,8 @@ export function clientOf({ invocation, completion }: Pair): string {
 }
 
 /**
- * The operations to draw for an anomaly: those that it cites, and between them the faults and all operations on the same key. Null if there are
- * too many.
+ * Returns the operations to draw for an anomaly: the cited operations, plus any faults and same-key operations that fall between them. Returns null
+ * if there are too many.
  */
 export function surroundingOperations({ operations, details }: Anomaly, pairOf: PairOf): readonly number[] | null {
   const [first = 0, last = 0] = [operations[0], operations.at(-1)];
@@ -52,7 +52,7 @@ export function surroundingOperations({ operations, details }: Anomaly, pairOf: 
   return [...found];
 }
 
-/** A table of the operations that an anomaly cites: client, request, outcome, and which of them overlapped. */
+/** Renders a table of the operations that an anomaly cites, showing each one's client, request and outcome, and how they overlapped. */
 export function citedOperations(anomaly: Anomaly, id: string, pairOf: PairOf): Html {
   if (anomaly.operations.length === 0) return html`<p class="note">No single operation shows it.</p>`;
   const cited = anomaly.operations.slice(0, mostCited);
@@ -84,7 +84,7 @@ function row(pair: Pair, bars: TimeBars, anomaly: Anomaly, id: string): Html {
 `;
 }
 
-/** Describes an operation: `write x 1`, `read x → 2`, or the parts of a transaction. */
+/** Describes an operation, for example as `write x 1` or `read x → 2`. For a transaction, lists its parts. */
 function whatItDid({ invocation, completion }: Pair): Part {
   const { f, key, value: asked } = invocation;
   const returned = completion?.type === 'ok' ? completion.value : undefined;
@@ -95,7 +95,9 @@ function whatItDid({ invocation, completion }: Pair): Part {
   return `${name}${given}${isNew ? ` → ${previewValue(returned)}` : ''}`;
 }
 
-/** Short statements about the relevant part of a long result. For example, they say whether a list contains the element that an anomaly is about. */
+/**
+ * Returns short statements that highlight the relevant part of a long result, such as whether a list contains the element that the anomaly is about.
+ */
 export function findings(value: unknown, { details: facts }: Anomaly): string[] {
   if (!isRecord(facts)) return [];
   const { element } = facts;

@@ -9,8 +9,11 @@ import { transactionWords } from './micro-operations.ts';
 import { faultId } from './timeline.ts';
 
 /**
- * The reason for highlighting an operation. `impossible`: the operation fits into no valid order. `source`: it wrote the value that was read.
- * `newer`: it had replaced that value before the read. `other`: it is not highlighted.
+ * Why an operation is highlighted:
+ * - `impossible`: it fits into no valid order.
+ * - `source`: it wrote the value that was read.
+ * - `newer`: it overwrote that value before the read.
+ * - `other`: it is not highlighted.
  */
 type Role = 'impossible' | 'source' | 'newer' | 'other';
 
@@ -25,17 +28,17 @@ interface Shown {
   readonly pair: Pair;
   readonly role: Role;
   /**
-   * The place of the operation in the longest order that explains the results, and the state after it. Null if that order does not contain the
-   * operation.
+   * The operation's number in the longest order that explains the results, and the state after the operation. Null if the operation is not part of
+   * that order.
    */
   readonly step: { readonly number: number; readonly state: string } | null;
 }
 
 /**
- * Draws a violation of linearizability: one lane per client with its operations, and the faults at that time. The numbers show the
- * longest order that explains the results. Null for other anomalies.
+ * Draws a linearizability violation, with one lane of operations per client and the faults that were active at the time. Operations are numbered
+ * according to the longest order that explains the results. Returns null for other anomalies.
  *
- * It is a table, so that columns adapt to the width of their text.
+ * The diagram is an HTML table, so that its columns resize to fit their text.
  */
 export function clientLanes(anomaly: Anomaly, pairOf: PairOf, faults: readonly FaultRecord[]): Html | null {
   const told = orderIn(anomaly.details ?? {});
@@ -49,8 +52,8 @@ ${faultRows(faults, shown, axis)}${lanesOf(shown, axis).map((lane) => laneRow(la
 }
 
 /**
- * The longest valid order of operations, as the checker has stored it in the details of an anomaly (`ToldOrder`). The values may be malformed if
- * the files of the run were changed.
+ * The longest valid order of operations, as recorded by the checker in an anomaly's details (`ToldOrder`). The values may be malformed if the run's
+ * files were modified.
  */
 interface FoundOrder {
   readonly earlier: number;
@@ -96,7 +99,7 @@ function legend({ steps }: FoundOrder): string {
   return `The numbers show the longest order of operations that explains the results. The state after it is ${last.state}. ${time}`;
 }
 
-/** Divides the table into columns, with a border at the start and end of each operation. */
+/** Divides the table into columns, with a boundary at the start and end of each operation. */
 class Axis {
   readonly #events: readonly Operation[];
 
@@ -105,7 +108,7 @@ class Axis {
     this.#events = [...new Set(events)].sort((a, b) => recordedPlaceOf(a) - recordedPlaceOf(b));
   }
 
-  /** The columns that an operation covers. Without a known end, it extends to the last column. */
+  /** Returns the columns that an operation spans. An operation with no known end extends to the last column. */
   span(pair: Pair): readonly [from: number, to: number] {
     const from = this.#events.indexOf(pair.invocation);
     const [end] = endOf(pair) ?? [];
@@ -119,7 +122,7 @@ class Axis {
     return [Math.max(0, before), after < 0 ? times.length : after];
   }
 
-  /** Fills a row of the table: puts the given cells into their columns, and empty cells between them. */
+  /** Builds a table row by placing the given cells in their columns and filling the gaps with empty cells. */
   fill(cells: readonly { readonly span: readonly [number, number]; cell(columns: number): Html }[]): Html[] {
     let at = 0;
     const filled: Html[] = [];
@@ -141,12 +144,12 @@ class Axis {
   }
 }
 
-/** The completion of an operation. Null if it may still take effect later. */
+/** Returns an operation's completion, or null if the operation may still take effect later. */
 function endOf({ completion }: Pair): readonly [Operation] | null {
   return completion === null || completion.type === 'info' ? null : [completion];
 }
 
-/** The operations of each client, sorted by start. Overlapping operations of one client get separate lanes. */
+/** Groups operations into lanes by client, sorted by start. A client's overlapping operations go into separate lanes. */
 function lanesOf(shown: readonly Shown[], axis: Axis): Shown[][] {
   const lanes: Shown[][] = [];
   for (const each of shown.toSorted((a, b) => axis.span(a.pair)[0] - axis.span(b.pair)[0])) {

@@ -6,15 +6,15 @@ export interface PageContent {
   readonly title: string;
   readonly body: Part;
   readonly footer: string;
-  /** The name of the page's script, and of the script's folder in `src/browser`. */
+  /** The name of the page's script, which is also the name of its folder in `src/browser`. */
   readonly script?: string;
   readonly style?: string;
   readonly asksServer?: boolean;
 }
 
 /**
- * Creates a complete HTML document that loads no other files. All texts from a history are escaped. As a second protection, the content
- * security policy only allows the page's own script and styles, identified by their hashes.
+ * Renders a self-contained HTML document. All text from a history is escaped. As a second line of defence, the content security policy allows only
+ * the page's own script and styles, identified by their hashes.
  */
 export function renderDocument(page: PageContent): string {
   const { title, body, footer, style = '', asksServer = false } = page;

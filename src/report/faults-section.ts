@@ -8,7 +8,7 @@ import type { Judged, RunData } from './input.ts';
 import { systemMap } from './system-map.ts';
 import { type Band, surroundings, type Timeline } from './timeline.ts';
 
-/** Draws the system, lists the faults with the evidence that they took effect, and names the kinds of targets that were never hit. */
+/** Draws the system, lists the faults with evidence that they took effect, and names the kinds of target that were never hit. */
 export function faultsSection(run: RunData, timeline: Timeline): Html {
   const { neverHit = [] } = run.results;
   const rows = timeline.bands.map((band) => faultRow(band, timeline.endNs));

@@ -4,13 +4,13 @@ import type { Validity } from '../checker/verdict.ts';
 import { withoutBigints } from '../history/json.ts';
 import type { DeliveriesValue } from '../history/operation.ts';
 
-/** The verdict as a word. INVALID is in capitals, because not everybody can see the colours. */
+/** Returns the verdict as a word. INVALID is in capitals because not everyone can distinguish the colours. */
 export function verdictWord(valid: Validity): string {
   if (valid === 'unknown') return 'unknown';
   return valid ? 'valid' : 'INVALID';
 }
 
-/** Seconds since the start of the run, such as `12.345 s`. A dash if undefined. */
+/** Formats a time as seconds since the start of the run, such as `12.345 s`. Returns a dash if `ns` is undefined. */
 export function formatTime(ns: number | undefined): string {
   return ns === undefined ? '–' : `${(ns / 1e9).toFixed(3)} s`;
 }
@@ -20,7 +20,7 @@ export function formatMoment(iso: string): string {
   return iso.replace('T', ' ').replace(/(\.\d+)?Z$/, ' UTC');
 }
 
-/** Formats any value of an operation for a table. Long lists of delivered messages are summarized. */
+/** Formats an arbitrary operation value for display in a table. Long lists of delivered messages are summarized. */
 export function previewValue(value: unknown, limit = 240): string {
   if (value === undefined) return '';
   if (isDeliveries(value)) return previewDeliveries(value, limit);

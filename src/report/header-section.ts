@@ -20,7 +20,7 @@ export function verdictSign(valid: Validity): string {
   return valid ? '✓' : '✗';
 }
 
-/** The top of the report: the verdict with one sentence, the main facts, and the command that repeats the run. */
+/** Renders the report header: the verdict, a one-sentence summary, the key facts and the command to repeat the run. */
 export function headerSection(run: RunData, pairs: readonly ClientOperation[]): Html {
   const { test, results } = run;
   const { options } = test;
@@ -54,7 +54,10 @@ ${commandToCopy('command', 'again', test.command)}
 </header>`;
 }
 
-/** Names each checker that could not judge the run, with the reason. Null if the whole verdict is unknown, because its summary already names them. */
+/**
+ * Lists each checker that could not judge the run, with its reason. Returns null if the overall verdict is unknown, because the summary already names
+ * those checkers.
+ */
 function notJudged(results: Results): Part {
   if (results.valid === 'unknown') return null;
   return unjudged(results).map(([name, reason]) => html`<p>Could not be judged by ${name}: ${reason}.</p>`);
@@ -65,7 +68,7 @@ function systemInWords({ options, cluster }: TestRecord): string {
   return typeof version === 'string' ? `${options.system} ${shortened(version, 60)}` : options.system;
 }
 
-/** A name and value for a list with the class `facts`. */
+/** Renders a name-value pair for a list with the CSS class `facts`. */
 export function fact(name: string, value: Part): Html {
   return html`<div><dt>${name}</dt><dd>${value}</dd></div>`;
 }

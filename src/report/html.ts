@@ -1,6 +1,6 @@
 import { visibleLines } from '../base/shown-text.ts';
 
-/** Text that is already HTML. Only this module creates it, so all other text on a page has been escaped. */
+/** Text that is already HTML. Only this module creates instances, which guarantees that all other text on a page is escaped. */
 export class Html {
   readonly text: string;
 
@@ -19,22 +19,25 @@ export function html(strings: TemplateStringsArray, ...parts: readonly Part[]): 
   return new Html(text);
 }
 
-/** Marks a string as HTML, CSS or JavaScript that needs no escaping. Must never be used for data from a run. */
+/** Marks a string as HTML, CSS or JavaScript that needs no escaping. Never use this for data from a run. */
 export function trusted(text: string): Html {
   return new Html(text);
 }
 
-/** Escapes a text for HTML. Control characters and those that change the direction of text become visible. */
+/** Escapes text for HTML. Control characters and bidirectional formatting characters are made visible. */
 export function escapeHtml(text: string): string {
   return visibleLines(text).replace(/[&<>"']/g, (character) => escapes[character] ?? '');
 }
 
-/** JSON for a `script` element. It contains no `<`, so that it cannot end the element. */
+/** Serializes a value as JSON for a `script` element. `<` is escaped so that the JSON cannot close the element. */
 export function scriptJson(value: unknown): Html {
   return new Html(JSON.stringify(value).replaceAll('<', '\\u003c'));
 }
 
-/** A relative link, which still works in a moved folder. `./` keeps a colon from looking like a protocol. */
+/**
+ * Returns a relative link, which keeps working if the folder is moved. The `./` prefix prevents a path with a colon from being parsed as a URL
+ * scheme.
+ */
 export function linkTo(path: string): string {
   return `./${path.split('/').map(encodeURIComponent).join('/')}`;
 }

@@ -5,7 +5,7 @@ import type { NodeTrace } from '../system/node-trace.ts';
 import type { SystemObserver } from '../system/observer.ts';
 import type { Story } from '../system/story.ts';
 
-/** A history and the results of its checkers. */
+/** A history and its checker results. */
 export interface Judged {
   readonly results: Results;
   readonly operations: readonly Operation[];
@@ -23,19 +23,19 @@ export interface JudgedHistory extends Judged {
 /** A run as stored in its folder. */
 export interface RunData extends Judged {
   readonly test: TestRecord;
-  /** The observer from the module that defines a user's system. Undefined if that module is not loaded. */
+  /** The observer provided by the module that defines the user's system. Undefined if that module is not loaded. */
   readonly observer?: SystemObserver | undefined;
 }
 
-/** A file in the run's folder. The path is relative and uses `/`. */
+/** A file in the run's folder. The path is relative and uses `/` as its separator. */
 export interface RunFile {
   readonly path: string;
   readonly bytes: number;
 }
 
-/** Everything that determines the report. The same input always gives the same bytes. */
+/** The complete input to a report. The same input always produces byte-identical output. */
 export interface ReportInput extends RunData {
-  /** The traces by node. Nodes without a trace are missing. */
+  /** The traces, keyed by node. Nodes without a trace are omitted. */
   readonly traces: ReadonlyMap<string, NodeTrace>;
   /** The events that led to the first anomaly. Null if they are unknown. */
   readonly story: Story | null;

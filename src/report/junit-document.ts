@@ -3,7 +3,7 @@ import type { Validity } from '../checker/verdict.ts';
 
 export interface JunitSuite {
   readonly name: string;
-  /** The start of the tests, in ISO 8601. */
+  /** The time at which the tests started, in ISO 8601 format. */
   readonly startedAt: string;
   readonly seconds: number;
   readonly properties: Readonly<Record<string, string>>;
@@ -11,18 +11,18 @@ export interface JunitSuite {
 }
 
 export interface JunitCase {
-  /** The name of a group of tests, which most tools show above the test's name. */
+  /** The name of the test's group. Most tools show it above the test name. */
   readonly group: string;
   readonly name: string;
   readonly valid: Validity;
-  /** Why the test failed or could not be judged: `message` in one sentence, `text` in full. */
+  /** Why the test failed or could not be judged. `message` is a one-sentence summary, and `text` is the full explanation. */
   readonly message: string;
   readonly text: string;
 }
 
 /**
- * Creates a JUnit document with one suite. A case that could not be judged becomes an error and not a skipped test, because CI systems accept
- * skipped tests.
+ * Creates a JUnit document with one suite. A case that could not be judged is reported as an error rather than skipped, because CI systems treat
+ * skipped tests as passing.
  */
 export function junitDocument({ name, startedAt, seconds, properties, cases }: JunitSuite): string {
   const failures = cases.filter(({ valid }) => valid === false).length;
@@ -44,7 +44,7 @@ ${cases.map(testCase).join('\n')}
 `;
 }
 
-/** Escapes a text for XML 1.0. Control characters become visible. Lone surrogates are not allowed in XML and are replaced. */
+/** Escapes text for XML 1.0. Control characters are made visible. Lone surrogates are replaced, because XML does not allow them. */
 export function escapeXml(text: string): string {
   const allowed = visibleLines(text).replace(notInXml, '\ufffd');
   return allowed.replace(/[&<>"'\t\n\r]/g, (character) => escapes[character] ?? `&#${character.charCodeAt(0)};`);

@@ -42,7 +42,7 @@ export function renderJunit({ test, results, operations }: RunData): string {
   });
 }
 
-/** Lists the kind and the sentence of each anomaly, one anomaly per line. Returns `otherwise` if there are none. */
+/** Lists each anomaly's kind and description, one per line. Returns `otherwise` if there are no anomalies. */
 function sentences(anomalies: readonly Anomaly[], otherwise: string, checker?: CheckerResult): string {
   const lines = anomalies.slice(0, mostAnomalies).map(({ kind, sentence }) => `${kind}: ${sentence}`);
   const rest = anomalies.length - lines.length;

@@ -1,4 +1,4 @@
-/** Explains the kinds of anomalies to readers who do not know the terms. */
+/** Plain-language explanations of the anomaly kinds, for readers unfamiliar with the terminology. */
 const kinds: Readonly<Record<string, string>> = {
   'stale-read': 'a read returned a value that had been replaced',
   'thin-air-read': 'a read returned a value that nothing had written',
@@ -29,7 +29,7 @@ const edges: Readonly<Record<string, string>> = {
   process: 'the same process ran this one first',
 };
 
-/** The explanation of a kind of anomaly. Null for kinds whose anomalies are clear from their own sentence. */
+/** Returns the explanation for an anomaly kind, or null if anomalies of that kind are self-explanatory. */
 export function kindInWords(kind: string): string | null {
   const [, base = kind, scope = ''] = /^(.*?)(?:-(process|realtime))?$/.exec(kind) ?? [];
   const words = kinds[base];

@@ -1,6 +1,6 @@
 import type { Milestone, NodeTrace, RoleChange } from '../system/node-trace.ts';
 
-/** A period during which a node kept its role and term. Times are in nanoseconds since the start of the run. */
+/** A period during which a node's role and term did not change. Times are in nanoseconds since the start of the run. */
 export interface Piece {
   readonly role: RoleChange['role'] | 'mixed';
   readonly term: number | null;
@@ -15,29 +15,29 @@ export interface Stretch {
   readonly toNs: number;
 }
 
-/** An event on a node's lane, or several of the same kind too close together to be distinguished. */
+/** An event on a node's lane, or several events of the same kind that are too close together to tell apart. */
 export interface LaneMark {
   readonly kind: Milestone['kind'];
   readonly atNs: number;
-  /** Describes the last of the events that this mark stands for. */
+  /** A description of the last event that this mark represents. */
   readonly what: string;
   readonly count: number;
 }
 
-/** The moment at which a node became the leader of a term. */
+/** The moment at which a node became leader for a term. */
 export interface Election {
   readonly node: string;
   readonly term: number | null;
   readonly atNs: number;
 }
 
-/** The minimum length of a period that is drawn separately, as a share of the time axis. Shorter periods are merged into one `mixed` period. */
+/** The shortest period that is drawn separately, as a fraction of the time axis. Shorter periods are merged into one `mixed` period. */
 const finest = 1 / 800;
-/** The maximum length of a `mixed` period, as a share of the time axis. A longer period would no longer show when the changes happened. */
+/** The maximum length of a `mixed` period, as a fraction of the time axis. A longer period would obscure when the changes happened. */
 const longestMixed = 1 / 60;
 const commitSlices = 400;
 
-/** The periods in which a node kept its role. The last one ends with the run or with the trace. */
+/** Splits a node's trace into periods with a constant role. The last period ends when the run or the trace ends. */
 export function rolePieces(trace: NodeTrace, offsetNs: number, endNs: number): Piece[] {
   const knownNs = trace.cutAt === null ? endNs : Math.min(endNs, trace.cutAt + offsetNs);
   const pieces: Piece[] = [];
@@ -55,7 +55,7 @@ export function rolePieces(trace: NodeTrace, offsetNs: number, endNs: number): P
   return mergeShort(pieces, endNs);
 }
 
-/** Merges short periods. This limits the size of the page, even if a node changed its role very often. */
+/** Merges short periods. This bounds the page size even if a node changed roles very often. */
 function mergeShort(pieces: readonly Piece[], endNs: number): Piece[] {
   const open = (piece: Piece): boolean => lasts(piece) < endNs * (piece.role === 'mixed' ? longestMixed : finest);
   const merged: Piece[] = [];
@@ -76,8 +76,8 @@ function lasts(piece: Piece): number {
 }
 
 /**
- * The periods in which a node was silent: the times between its end and its next start. If messages are traced, gaps in the trace also count,
- * because a running node always has messages.
+ * Returns the periods in which a node was silent, that is, between stopping and its next start. If messages are traced, gaps in the trace also count,
+ * because a running node is always sending or receiving messages.
  */
 export function silentStretches(trace: NodeTrace, offsetNs: number, endNs: number): Stretch[] {
   const talks = trace.sent + trace.received > 0;
@@ -93,7 +93,7 @@ export function silentStretches(trace: NodeTrace, offsetNs: number, endNs: numbe
     .filter(({ fromNs, toNs }) => toNs - fromNs >= endNs * finest);
 }
 
-/** The commit index over time. The run is divided into 400 intervals, and only the last value of each is kept. */
+/** Returns the commit index over time. The run is divided into 400 intervals, and only the last value in each interval is kept. */
 export function commitSteps(trace: NodeTrace, offsetNs: number, endNs: number): (readonly [number, number])[] {
   const steps: (readonly [number, number])[] = [];
   let slice = -1;
@@ -107,7 +107,9 @@ export function commitSteps(trace: NodeTrace, offsetNs: number, endNs: number): 
   return steps;
 }
 
-/** The marks for snapshots and membership changes on the lane of a node. At most one mark of each kind is kept in each of 400 intervals. */
+/**
+ * Returns the snapshot and membership change marks for a node's lane. The run is divided into 400 intervals, each with at most one mark of each kind.
+ */
 export function laneMarks(trace: NodeTrace, offsetNs: number, endNs: number): LaneMark[] {
   const marks = new Map<string, LaneMark>();
   for (const { time, kind, what } of trace.milestones) {

@@ -30,7 +30,7 @@ const mostElections = 200;
  * the charts.
  */
 
-/** Draws the faults above the charts, with one row for each nemesis, or more if its faults overlap. */
+/** Draws the faults above the charts. Each nemesis gets one row, or several if its faults overlap. */
 export function faultStrip(timeline: Timeline): Html {
   if (timeline.bands.length === 0) return html`<p class="note">No fault was recorded in this run.</p>`;
   const rows = timeline.bandRows.map((row, at) => {
@@ -53,8 +53,8 @@ ${label(`${id} ${fault.description}`, id, band.fromNs, band.toNs, endNs, stripHe
 }
 
 /**
- * Draws one lane for each node, with its role and term at the top and its commit index below. `absence` says why nothing is known of a node
- * without a trace.
+ * Draws one lane per node, with the node's role and term on top and its commit index below. `absence` is the explanation shown for a node that has no
+ * trace.
  */
 export function nodeLanes(input: ReportInput, timeline: Timeline, absence: string): Html {
   const { nodes } = input.test.options;
@@ -115,7 +115,7 @@ function roleBar(node: string, piece: Piece, endNs: number): Html {
 `;
 }
 
-/** Writes the term of a node into a bar. The text ends where a hatched part of the bar begins, because it could not be read there. */
+/** Labels a bar with the node's term. The label stops where the bar becomes hatched, because text is illegible on the hatching. */
 function termLabel(piece: Piece, silences: readonly Stretch[], endNs: number): Part {
   const { role, term, fromNs, toNs } = piece;
   if (role === 'mixed' || term === null) return null;
@@ -161,7 +161,7 @@ function roleWords(piece: Piece): string {
   }
 }
 
-/** Draws the commit index as a line, with the same scale for all nodes. The line of a node that is cut off stays level and then jumps. */
+/** Draws the commit index as a line, using the same scale for all nodes. An isolated node's line stays flat and then jumps. */
 function commitLine(steps: readonly (readonly [number, number])[], endNs: number, highest: number): Part {
   if (steps.length === 0 || highest === 0) return null;
   const height = (index: number): string => String(Math.round((1 - index / highest) * 1000) / 10);
@@ -201,7 +201,7 @@ function electionRow({ node, term, atNs }: Election): Html {
   return html`<tr><td class="num">${when}</td><td>${node}</td><td class="num">${term}</td></tr>`;
 }
 
-/** Returns warnings about traces that are damaged or too long, because the lanes of their nodes have gaps. */
+/** Returns warnings about damaged or oversized traces, which leave gaps in their nodes' lanes. */
 export function traceNotes(input: ReportInput): string[] {
   const notes: string[] = [];
   for (const node of input.test.options.nodes) {
@@ -222,7 +222,7 @@ function percent(ns: number, endNs: number): number {
   return Math.round((ns / endNs) * 100_000) / 1000;
 }
 
-/** A label inside a bar. The page's script shows the long text, the short one or none, depending on the space. */
+/** A label inside a bar. The page's script shows the long text, the short text or nothing, depending on the available space. */
 function label(
   long: string,
   short: string,

@@ -2,7 +2,7 @@ import { visible } from '../base/shown-text.ts';
 import type { Validity } from '../checker/verdict.ts';
 import { verdictWord } from './format.ts';
 
-/** Escapes a text for Markdown, and puts it on one line. */
+/** Escapes text for Markdown and collapses it to a single line. */
 export function escapeMarkdown(text: string): string {
   const oneLine = visible(text.replace(/\s+/g, ' '))
     .replaceAll('&', '&amp;')
@@ -11,7 +11,7 @@ export function escapeMarkdown(text: string): string {
   return oneLine.replace(/[\\`*_{}[\]()#+!|~@]/g, (character) => `\\${character}`);
 }
 
-/** The heading of a summary: the verdict, and what was judged. */
+/** Returns a summary heading that states the verdict and what was judged. */
 export function verdictHeading(valid: Validity, about: string): string {
   const word = verdictWord(valid);
   return `## ${signs[word] ?? ''} ${word}: ${escapeMarkdown(about)}`;
@@ -19,7 +19,7 @@ export function verdictHeading(valid: Validity, about: string): string {
 
 const signs: Readonly<Record<string, string>> = { valid: '✅', INVALID: '❌', unknown: '⚠️' };
 
-/** A command as a Markdown code block. The fence is longer than any row of backticks in the command. */
+/** Formats a command as a Markdown code block. The fence is longer than any run of backticks in the command. */
 export function fenced(command: string): string {
   const longest = Math.max(0, ...[...command.matchAll(/`+/g)].map(([run]) => run.length));
   const fence = '`'.repeat(Math.max(3, longest + 1));

@@ -1,18 +1,18 @@
 import { assert } from '../base/assert.ts';
 import { type Operation, pairOperations } from '../history/operation.ts';
 
-/** How an operation ended. `open` means that the history has no completion. */
+/** How an operation ended. `open` means that the history contains no completion for it. */
 export type OperationEnd = 'ok' | 'fail' | 'info' | 'open';
 
 export interface ClientOperation {
   readonly invocation: Operation;
   readonly completion: Operation | null;
   readonly outcome: OperationEnd;
-  /** Time from invocation to completion in nanoseconds. Null if either has no time. */
+  /** The time from invocation to completion, in nanoseconds. Null if either timestamp is missing. */
   readonly latencyNs: number | null;
 }
 
-/** The operations of the clients in the order of their invocations, without those of the nemesis. */
+/** Returns the client operations in invocation order. Nemesis operations are excluded. */
 export function clientOperations(history: readonly Operation[]): ClientOperation[] {
   return pairOperations(history)
     .filter(({ invocation }) => invocation.process !== 'nemesis')
@@ -23,8 +23,8 @@ export function clientOperations(history: readonly Operation[]): ClientOperation
 }
 
 /**
- * The number of clients in a history. `client-0#2` is the same client as `client-0`, because the parser renames overlapping calls of a client
- * (`history/time-order.ts`).
+ * Counts the clients in a history. `client-0#2` counts as the same client as `client-0`, because the parser adds such suffixes when a client's calls
+ * overlap (`history/time-order.ts`).
  */
 export function clientCount(operations: readonly ClientOperation[]): number {
   const names = new Set(operations.map(({ invocation }) => String(invocation.process)));

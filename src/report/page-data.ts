@@ -1,13 +1,13 @@
 import { type Html, html, scriptJson } from './html.ts';
 
-/** Completed operations per second in each interval. Operations without a completion are missing. */
+/** Completed operations per second in each interval. Operations that never completed are not counted. */
 export interface Throughput {
   readonly ok: readonly number[];
   readonly fail: readonly number[];
   readonly info: readonly number[];
 }
 
-/** Latencies in milliseconds for each interval. Null if no operation succeeded. */
+/** Latencies in milliseconds for each interval. An entry is null if no operation succeeded in that interval. */
 export interface LatencySeries {
   readonly p50: readonly (number | null)[];
   readonly p95: readonly (number | null)[];
@@ -15,10 +15,10 @@ export interface LatencySeries {
   readonly max: readonly (number | null)[];
 }
 
-/** Single operations as points: start in seconds since the start of the run, and latency in milliseconds. */
+/** One point per operation: its start time in seconds since the start of the run, and its latency in milliseconds. */
 export type LatencyPoints = Readonly<Record<keyof Throughput, readonly (readonly [number, number])[]>>;
 
-/** The data for the script of a run's report. Times are in seconds since the start of the run. */
+/** The data passed to the script in a run report. Times are in seconds since the start of the run. */
 export interface ReportData {
   readonly end: number;
   /** The length of the intervals in which operations are counted, in seconds. */
@@ -36,11 +36,11 @@ export interface FaultBand {
   readonly effective: boolean;
   readonly from: number;
   readonly to: number;
-  /** The number of the fault's colour in the style sheet. */
+  /** The index of the fault's colour in the stylesheet. */
   readonly colour: number;
 }
 
-/** The data for the script of a night's page, oldest night first. */
+/** The data passed to the script on a night's page, oldest night first. */
 export interface TrendsData {
   readonly nights: readonly {
     readonly date: string;
@@ -53,8 +53,8 @@ export interface TrendsData {
     readonly longest: number | null;
   }[];
   /**
-   * The percentage of operations that succeeded during each kind of fault, one list per kind with a value for each night. Null if there
-   * were none.
+   * The percentage of operations that succeeded during each kind of fault. There is one list per kind, with one value per night. A value is null if
+   * no operations ran during that kind of fault.
    */
   readonly kinds: readonly (readonly (number | null)[])[];
 }
@@ -63,19 +63,19 @@ export function dataElement<Data extends ReportData | TrendsData | WatchData>(da
   return html`<script type="application/json" id="page-data">${scriptJson(data)}</script>`;
 }
 
-/** The data that a page of `raft-chaos serve` needs to keep itself up to date. */
+/** The data that a `raft-chaos serve` page needs to keep itself up to date. */
 export interface WatchData {
-  /** The address from which the page gets the current state. */
+  /** The URL that the page polls for the current state. */
   readonly now: string;
-  /** The version of the list of runs on the page. */
+  /** The version of the run list shown on the page. */
   readonly version: string;
 }
 
 export interface NowAnswer {
   readonly html: string;
-  /** The version of the list of runs. It changes whenever the list changes. Empty if the page shows no list. */
+  /** The version of the run list. It changes whenever the list does. Empty if the page shows no list. */
   readonly version: string;
-  /** Whether the run has ended, so that the page can stop asking. */
+  /** Whether the run has ended, in which case the page can stop polling. */
   readonly isOver: boolean;
 }
 

@@ -60,7 +60,7 @@ ${dataElement(data)}`,
   });
 }
 
-/** The pattern for the periods in which a node was silent. */
+/** The hatch pattern for periods in which a node was silent. */
 const hatchPattern = html`<svg class="definitions" aria-hidden="true"><defs><pattern id="hatch" width="6" height="6" patternUnits="userSpaceOnUse">
 <rect width="6" height="6"/><path d="M-1,7 L7,-1 M-1,1 L1,-1 M5,7 L7,5"/></pattern></defs></svg>`;
 
@@ -76,7 +76,7 @@ function citedOperations({ results }: ReportInput): Set<number> {
   return new Set(shown.flatMap((anomaly) => anomaly.operations.slice(0, mostCited)));
 }
 
-/** Everything that has a time axis: faults, throughput, latency and the roles of the nodes. */
+/** Renders everything that has a time axis: faults, throughput, latency and node roles. */
 function timelineSection(input: ReportInput, timeline: Timeline, scatter: Scatter): Html {
   const every = formatDuration(timeline.bucketNs);
   const { legend, absence } = nodesOf(input);
@@ -91,7 +91,7 @@ ${traceNotes(input).map((note) => html`<p class="note">${note}</p>`)}
 ${electionSummary(input)}</figure></section>`;
 }
 
-/** The legend for the lanes of the nodes. `absence` is the reason that is shown if nothing is known of a node. */
+/** Returns the legend for the node lanes, along with `absence`, the explanation shown for a node with no data. */
 function nodesOf({ test, observer, traces }: ReportInput): { readonly legend: Html; readonly absence: string } {
   if (traceObserverOf(test.options, observer)?.summarize !== undefined)
     return { legend: traced, absence: 'it left no trace, and never reported whether it leads' };
@@ -103,11 +103,13 @@ function nodesOf({ test, observer, traces }: ReportInput): { readonly legend: Ht
 const traced = html`<p>role and term; the line below is the commit index, on one scale for all nodes</p>
 <ul class="legend static"><li class="leader">leader</li><li class="candidate">candidate</li><li class="pre-candidate">pre-candidate</li><li class="follower">follower</li><li class="mixed">many changes</li><li class="silent">nothing heard</li><li class="mark snapshot">snapshot</li><li class="mark installed">snapshot of the leader</li><li class="mark members">members</li></ul>`;
 
-/** The legend for systems whose nodes write no traces. Only the nodes' answers to status requests are known. */
+/** The legend for systems whose nodes write no traces. The only data available is the nodes' responses to status requests. */
 const asked = html`<p>whether each node reported that it leads, and in which term</p>
 <ul class="legend static"><li class="leader">leads</li><li class="follower">does not lead</li><li class="silent">no answer</li></ul>`;
 
-/** The text in place of a legend if no node was asked whether it leads. Most services have no leader, and so no `status` in their description. */
+/**
+ * Shown instead of a legend if no node was asked whether it is the leader. Most services have no leader, so their description has no `status` field.
+ */
 const unasked = html`<p>no node has said whether it leads; the field “status” of the description would ask them</p>`;
 
 const noCharts = html`<p class="note">No client operation has both a start and an end time, so there is nothing to chart.</p>`;
@@ -121,7 +123,7 @@ ${chart('quantiles', 'Latency quantiles', `of operations that ended ok, in slice
 const outcomes = ['ok', 'fail', 'info'] as const;
 const quantileNames = ['p50', 'p95', 'p99', 'max'] as const;
 
-/** A canvas and its legend, whose buttons show and hide each series. Buttons also work with the keyboard. */
+/** Renders a canvas and a legend that toggles each series. The legend uses buttons so that it is keyboard accessible. */
 function chart(id: string, title: string, about: string, series: readonly string[]): Html {
   const buttons = series.map(
     (name, at) =>
@@ -160,11 +162,11 @@ function option(name: string, [from, to]: readonly [number, number]): Html {
   return html`<option value="${from / 1e9},${to / 1e9}">${shortened(name, 60)}</option>`;
 }
 
-/** The largest number of files listed. Ordinary runs have fewer. */
+/** The maximum number of files listed. A typical run has fewer. */
 const mostFiles = 200;
 const deepest = 4;
 
-/** The environment of the run: options, versions, cluster, traces and files. */
+/** Renders the run's environment: options, versions, cluster, traces and files. */
 function environmentSection(input: ReportInput): Html {
   const { test } = input;
   return html`<section id="environment" aria-labelledby="environment-title"><h2 id="environment-title">Environment</h2>
@@ -234,7 +236,7 @@ const outcomeNames: readonly { readonly outcome: OperationEnd; readonly meaning:
   { outcome: 'open', meaning: 'no completion in the history; may have happened' },
 ];
 
-/** Tables of the clients' operations, by function and by outcome. */
+/** Renders tables of client operations, by function and by outcome. */
 export function operationsSection({ results }: Judged, pairs: readonly ClientOperation[]): Html {
   const empty = html`<p class="note">The history holds no operation of a client.</p>`;
   const facts = stats(results.stats);

@@ -4,14 +4,14 @@ import type { ClientOperation, OperationEnd } from './outcomes.ts';
 import type { LatencyPoints, LatencySeries, Throughput } from './page-data.ts';
 import type { Timeline } from './timeline.ts';
 
-/** Operations to draw as points. `shown` is the number of points, and `total` the number of all operations. */
+/** Operations to plot as points. `shown` is the number of points, and `total` is the number of operations before sampling. */
 export interface Scatter {
   readonly points: LatencyPoints;
   readonly shown: number;
   readonly total: number;
 }
 
-/** The maximum number of points in a chart. More could not be distinguished, and would make the page too large. */
+/** The maximum number of points in a chart. Additional points would be indistinguishable and would bloat the page. */
 const mostPoints = 6000;
 const scatterSlices = 300;
 
@@ -35,7 +35,7 @@ export function throughput(pairs: readonly ClientOperation[], timeline: Timeline
   return { ok: rates(counts.ok), fail: rates(counts.fail), info: rates(counts.info) };
 }
 
-/** The latencies of successful operations, grouped by the time at which they started. */
+/** Computes latency quantiles for successful operations, grouped by start time. */
 export function latencyQuantiles(pairs: readonly ClientOperation[], timeline: Timeline): LatencySeries {
   const slices = Math.round(timeline.endNs / timeline.bucketNs);
   const bySlice: ClientOperation[][] = Array.from({ length: slices }, () => []);
@@ -54,8 +54,8 @@ export function latencyQuantiles(pairs: readonly ClientOperation[], timeline: Ti
 }
 
 /**
- * All operations as points, or a sample if there are too many. The sample has the same share of each interval and outcome, spread evenly
- * over the latencies. It always contains the slowest operations and those whose index is in `cited`.
+ * Returns a point for each operation, or a sample if there are too many. The sample takes the same fraction from each interval and outcome, spread
+ * evenly across the latencies. It always includes the slowest operations and those whose index is in `cited`.
  */
 export function latencyScatter(
   pairs: readonly ClientOperation[],
@@ -100,8 +100,8 @@ function sliceOf(time: number, slices: number, endNs: number): number {
 }
 
 /**
- * Converts nanoseconds to milliseconds. The result is at least one microsecond, because a logarithmic axis cannot show the zero that a
- * simulation may produce.
+ * Converts nanoseconds to milliseconds. The result is clamped to at least one microsecond, because a simulation can produce zero, which a logarithmic
+ * axis cannot show.
  */
 function milliseconds(ns: number): number {
   return Math.max(0.001, Math.round(ns / 1e3) / 1e3);

@@ -8,12 +8,12 @@ import { escapeMarkdown, fenced, verdictHeading } from './markdown.ts';
 import { clientOperations } from './outcomes.ts';
 import { anomalyId, faultId } from './timeline.ts';
 
-/** The maximum number of anomalies in the summary. The report has more. */
+/** The maximum number of anomalies in the summary. The full report shows more. */
 const mostAnomalies = 10;
 const mostOfAKind = 3;
 const mostFaults = 30;
 
-/** The verdict in Markdown, short enough for the summary of a CI step. */
+/** Renders the verdict as Markdown, short enough for a CI step summary. */
 export function renderSummary(run: RunData): string {
   const { test, results } = run;
   const { workload, system, nodes, backend, seed, bug } = test.options;

@@ -11,9 +11,9 @@ const boxHeight = 28;
 const rowHeight = 42;
 const charWidth = 7;
 const columnGap = 190;
-/** The width of the space to the left of the nodes, in which the connections between them are drawn as arcs. */
+/** The width of the left margin, where connections between nodes are drawn as arcs. */
 const arcsWidth = 70;
-/** The distance between two parallel lines of one connection. */
+/** The spacing between a connection's parallel lines. */
 const lineGap = 4;
 
 interface Box {
@@ -25,8 +25,8 @@ interface Box {
 }
 
 /**
- * Draws the nodes, the programs that they depend on and the connections between them. Connections have the colours of the faults that disturbed them.
- * Null if the run recorded no connections.
+ * Draws the nodes, their dependencies and the connections between them. Each connection is drawn in the colours of the faults that affected it.
+ * Returns null if the run recorded no connections.
  */
 export function systemMap({ test, operations }: RunData, timeline: Timeline): Part {
   const connections = connectionsIn(operations);
@@ -58,7 +58,7 @@ function isBetween(nodes: readonly string[], connections: readonly NodeConnectio
   return connections.some(({ from, to }) => nodes.includes(from) && nodes.includes(to));
 }
 
-/** The connections without repetitions. Two nodes that connect to each other are one pair. */
+/** Deduplicates connections. Two nodes that connect to each other count as one pair. */
 function pairsOf(connections: readonly NodeConnection[]): readonly Link[] {
   const pairs = new Map<string, Link>();
   for (const { from, to } of connections) {
@@ -73,7 +73,7 @@ function inWords(connections: readonly NodeConnection[]): string {
   return [...peers].map(([from, to]) => `${from} connects to ${[...to].join(', ')}`).join('; ');
 }
 
-/** The effective faults that disturbed each link, by the names of its ends. */
+/** Maps each link, keyed by its endpoint names, to the effective faults that affected it. */
 function hitsOf(bands: readonly Band[], operations: RunData['operations']): ReadonlyMap<string, readonly Band[]> {
   const hits = new Map<string, Band[]>();
   for (const band of bands.filter(({ fault }) => fault.effective)) {
@@ -83,7 +83,7 @@ function hitsOf(bands: readonly Band[], operations: RunData['operations']): Read
   return hits;
 }
 
-/** The links that a fault disturbed, each as `FROM TO`. A single name stands for all links of this node. */
+/** Returns the links affected by a fault, each as `FROM TO`. A bare node name means all of that node's links. */
 function linksHit(nemesis: string, { shape, groups, nodes }: Readonly<Record<string, unknown>>): readonly string[] {
   if (nemesis === 'network' && isTexts(nodes)) return nodes;
   if (nemesis !== 'partition' || !Array.isArray(groups) || !groups.every(isTexts)) return [];
@@ -106,7 +106,7 @@ function wire({ from, to }: Link, boxes: ReadonlyMap<string, Box>, hits: Readonl
   });
 }
 
-/** A straight line to the other column, or an arc between two boxes of the same column. */
+/** Returns a straight line between boxes in different columns, or an arc between boxes in the same column. */
 function pathBetween(one: Box, other: Box, shift: number): string {
   const [fromY, toY] = [one, other].map(({ y }) => y + boxHeight / 2 + shift);
   if (one.x !== other.x) return `M${one.x + one.width},${fromY} L${other.x},${toY}`;

@@ -1,9 +1,9 @@
 import type { Pair } from '../history/operation.ts';
 import { type Html, html } from './html.ts';
 
-/** Draws operations as bars. The axis shows only the order of their starts and ends, so operations that are far apart in time also fit on it. */
+/** Draws operations as bars. The axis shows only the order of starts and ends, so even operations that are far apart in time fit on it. */
 export class TimeBars {
-  /** The position of each invocation and each completion on the axis, by its index in the history. */
+  /** The axis position of each invocation and completion, keyed by history index. */
   readonly #places: ReadonlyMap<number, number>;
 
   constructor(pairs: readonly Pair[]) {
@@ -21,7 +21,7 @@ export class TimeBars {
   }
 
   /**
-   * The start and the end of an operation's bar. An operation with an unknown outcome may take effect later, so its bar extends to the end of the
+   * Returns the start and end of an operation's bar. An operation with an unknown outcome may take effect later, so its bar extends to the end of the
    * axis.
    */
   #span({ invocation, completion }: Pair): { readonly from: number; readonly to: number } {

@@ -1,7 +1,7 @@
 import type { Anomaly, FaultRecord } from '../checker/verdict.ts';
 import type { RunData } from './input.ts';
 
-/** The common time axis of charts and lanes, and the marks on it. Times are in nanoseconds since the start of the run. */
+/** The time axis shared by the charts and lanes, along with its marks. Times are in nanoseconds since the start of the run. */
 export interface Timeline {
   readonly endNs: number;
   /** The length of the intervals in which operations are counted. */
@@ -13,14 +13,14 @@ export interface Timeline {
 
 /** A fault on the time axis. */
 export interface Band {
-  /** The id of the fault, as in the table of faults: `F1`, `F2` and so on. */
+  /** The fault's id as shown in the fault table: `F1`, `F2` and so on. */
   readonly id: string;
   readonly fault: FaultRecord;
   readonly fromNs: number;
   readonly toNs: number;
   /** The row in which the fault is drawn. Faults in one row never overlap. */
   readonly row: number;
-  /** The number of a colour, which is the same for all faults of a nemesis. */
+  /** The colour index. All faults from the same nemesis share a colour. */
   readonly colour: number;
 }
 
@@ -31,14 +31,14 @@ interface BandRow {
 
 /** An anomaly on the time axis, from the first to the last operation that proves it. */
 export interface AnomalyMark {
-  /** The id of the anomaly, as in the list of anomalies: `A1`, `A2` and so on. */
+  /** The anomaly's id as shown in the anomaly list: `A1`, `A2` and so on. */
   readonly id: string;
   readonly anomaly: Anomaly;
   readonly firstNs: number;
   readonly lastNs: number;
 }
 
-/** The number of colours in the style sheet. Further nemeses use the same colours again. */
+/** The number of fault colours in the stylesheet. Colours are reused if there are more nemeses than this. */
 const faultColours = 6;
 
 /** The maximum number of anomalies shown in full. */
@@ -56,7 +56,7 @@ export function anomalyId(at: number): string {
   return `A${at + 1}`;
 }
 
-/** The id of an operation that an anomaly cites. `index` is that of its invocation. */
+/** Returns the id of an operation cited by an anomaly. `index` is the operation's invocation index. */
 export function operationId(anomaly: string, index: number): string {
   return `${anomaly}-${index}`;
 }
@@ -69,7 +69,7 @@ export function buildTimeline(run: RunData): Timeline {
   return { endNs, bucketNs, bands, bandRows: rows, marks: placeAnomalies(run) };
 }
 
-/** The latest time in the data of a run, in nanoseconds. If the data has no times, it is the time limit of the run. */
+/** Returns the latest timestamp in a run's data, in nanoseconds. Falls back to the run's time limit if there are no timestamps. */
 function lastTime({ operations, results, test }: RunData): number {
   let last = 0;
   for (const operation of operations) last = Math.max(last, operation.time ?? 0);
@@ -84,7 +84,7 @@ function bucketFor(endNs: number): number {
   return Math.ceil(endNs / mostBuckets / day) * day;
 }
 
-/** Assigns faults to rows. Each nemesis has its own rows, as many as it has overlapping faults. */
+/** Assigns faults to rows. Each nemesis gets as many rows as it needs to keep its faults from overlapping. */
 function placeFaults(faults: readonly FaultRecord[], endNs: number): { bands: Band[]; rows: BandRow[] } {
   const nemeses = [...new Set(faults.map((fault) => fault.nemesis))];
   const bands: (Band | undefined)[] = faults.map(() => undefined);
@@ -123,8 +123,8 @@ function placeAnomalies({ operations, results }: RunData): AnomalyMark[] {
 }
 
 /**
- * The time range that shows an anomaly with some margin. If the operations of the anomaly span most of the run, the range shows only the first of
- * them.
+ * Returns a padded time range around an anomaly. If the anomaly's operations span most of the run, the range is centred on the first operation
+ * instead.
  */
 export function neighbourhood(mark: AnomalyMark, endNs: number): readonly [number, number] {
   const span = mark.lastNs - mark.firstNs;
@@ -132,7 +132,7 @@ export function neighbourhood(mark: AnomalyMark, endNs: number): readonly [numbe
   return around(mark.firstNs, mark.lastNs, Math.max(span / 4, endNs / 30), endNs);
 }
 
-/** The time range that shows a fault with some margin. */
+/** Returns a padded time range around a fault. */
 export function surroundings(band: Band, endNs: number): readonly [number, number] {
   return around(band.fromNs, band.toNs, Math.max((band.toNs - band.fromNs) / 4, endNs / 60), endNs);
 }

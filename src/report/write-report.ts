@@ -14,12 +14,12 @@ import { renderReport } from './page.ts';
 import { readStory } from './story/read-story.ts';
 import { renderSummary } from './summary.ts';
 
-/** The files that make up the report. The report does not list them, so that it has the same bytes when it is written again. */
+/** The files that make up the report. They are excluded from its file listing, so that regenerating the report produces identical bytes. */
 const generated: readonly string[] = [runFiles.report, runFiles.junit, runFiles.summary];
 
-/** Writes `report.html`, `junit.xml` and `summary.md` into a run's folder. `discardTraces` deletes the nodes' traces afterwards. */
+/** Writes `report.html`, `junit.xml` and `summary.md` to a run's folder. If `discardTraces` is true, the node traces are deleted afterwards. */
 export async function writeReport(folder: string, run: RunData, discardTraces = false): Promise<void> {
-  // The files for CI are written first, because they are short and do not need the traces.
+  // Write the CI files first, because they are small and do not need the traces.
   writeRunFile(folder, runFiles.junit, renderJunit(run));
   writeRunFile(folder, runFiles.summary, renderSummary(run));
   const all = allFilesIn(folder).filter(({ path }) => !generated.includes(path));
@@ -29,7 +29,7 @@ export async function writeReport(folder: string, run: RunData, discardTraces = 
   for (const { path } of discarded) rmSync(join(folder, path));
 }
 
-/** Creates the report of a run. `files` are linked if the page will be stored in the run's folder. */
+/** Renders a run's report. `files` lists the files to link to, if the page will be stored in the run's folder. */
 export async function renderRunReport(folder: string, run: RunData, files: ReportInput['files']): Promise<string> {
   const { options } = run.test;
   const observer = traceObserverOf(options, run.observer);
@@ -48,7 +48,7 @@ export async function renderRunReport(folder: string, run: RunData, files: Repor
   return renderReport({ ...run, test, traces, story, files });
 }
 
-/** The traces in a run's folder, by node. Throws a UsageError if one is not a regular file. */
+/** Reads the traces in a run's folder, keyed by node. Throws a UsageError if a trace is not a regular file. */
 export async function readTraces(
   folder: string,
   nodes: readonly string[],
@@ -71,7 +71,7 @@ async function readTrace(path: string, summary: TraceSummary, mostBytes?: number
   return summary.finish();
 }
 
-/** The roles over time of the nodes without a trace, as these nodes reported them to the controller. Times are those of the run. */
+/** Reconstructs each node's roles over time from its reports to the controller, for use when a node has no trace. Times are on the run's clock. */
 export function observedRoles(operations: readonly Operation[], endNs: number): ReadonlyMap<string, NodeTrace> {
   const seen = new Map<string, { readonly time: number; readonly value: NodeRole }[]>();
   for (const { process, type, f, time = 0, value } of operations) {

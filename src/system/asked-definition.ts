@@ -4,13 +4,13 @@ import type { ClusterPlan, PlannedNode, SystemDefinition } from './definition.ts
 interface Answers {
   readonly command: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
-  /** The contents of the text files of a node, by their absolute paths. */
+  /** The contents of a node's text files, keyed by absolute path. */
   readonly files: Readonly<Record<string, string>>;
 }
 
 /**
- * Calls a function of a system's definition for one node, and returns the checked result. Undefined if the definition has no such function. Throws
- * a UsageError if the function fails or returns something unusable.
+ * Calls one of a system definition's functions for a node and returns the validated result. Returns undefined if the definition has no such function.
+ * Throws a UsageError if the function fails or returns an invalid value.
  */
 export function askedDefinition<Name extends keyof Answers>(
   system: SystemDefinition,

@@ -6,8 +6,8 @@ import type { ClusterPlan, OpenClient } from './definition.ts';
 import { programEnded, Refused, startingPrograms, type TestedNode } from './tested-node.ts';
 
 /**
- * A client in any language. It is a program that reads operations from its standard input and writes answers to its standard output, one line
- * of JSON each (docs/client-programs.md). `command` returns the program and its arguments. Each client is a process of its own.
+ * Adapts a client written in any language. The client is a program that reads operations from stdin and writes responses to stdout, one JSON line
+ * each (docs/client-programs.md). `command` returns the program and its arguments. Each client runs in its own process.
  */
 export function clientProgram<Typed extends object>(
   command: (node: TestedNode, cluster: ClusterPlan) => readonly string[],
@@ -27,13 +27,13 @@ interface Waiting {
   readonly reject: (error: Error) => void;
 }
 
-/** The length of the error output that is shown if the program ends. */
+/** How many trailing characters of stderr are shown if the program exits. */
 const shownErrorLength = 500;
-/** Time limit for the first line that a program prints, in milliseconds. On a busy machine an interpreter takes seconds to start. */
+/** The time limit for a program to print its first line, in milliseconds. An interpreter can take seconds to start on a busy machine. */
 const startMs = 30_000;
 /**
- * The time limit for a program to end after its input has ended, in milliseconds. The program is then killed, because it may be waiting for a dead
- * node without noticing the end of its input.
+ * How long a program may keep running after its stdin is closed, in milliseconds. After that it is killed, because it may be blocked on a dead node
+ * and never notice the EOF.
  */
 const endMs = 1000;
 
@@ -46,12 +46,11 @@ class ClientProcess {
 
   constructor([file = '', ...words]: readonly string[]) {
     this.#name = [file, ...words].join(' ');
-    // `detached` starts the program in a session of its own. The program then gets a fair share of the processor, instead of a part of this process's
-    // share.
+    // `detached` starts the program in its own session, so it gets a fair share of the CPU instead of a slice of this process's share.
     this.#process = spawn(file, words, { stdio: ['pipe', 'pipe', 'pipe'], detached: true });
     this.#process.on('error', (error) => this.#end(`cannot be started: ${error.message}`, notSent));
     this.#process.on('close', (status, signal) => this.#end(`ended with ${signal ?? `status ${status}`}`));
-    // A broken pipe to the program is ignored, because the program's exit status tells more about the cause.
+    // Ignore a broken pipe, because the program's exit status says more about the cause.
     this.#process.stdin.on('error', () => undefined);
     this.#process.stderr.setEncoding('utf8').on('data', (text: string) => {
       this.#errorOutput = (this.#errorOutput + text).slice(-shownErrorLength);
@@ -62,7 +61,7 @@ class ClientProcess {
     });
   }
 
-  /** Resolves to the names of the operations, which are the first line that the program prints. */
+  /** Resolves to the operation names, which the program prints as its first line. */
   async operations(): Promise<readonly string[]> {
     const timer = setTimeout(() => this.#end(`printed nothing within ${startMs / 1000} s`, notSent), startMs);
     const { operations } = await this.#nextAnswer().finally(() => clearTimeout(timer));

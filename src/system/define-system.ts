@@ -2,22 +2,22 @@ import { nearestTo, UsageError } from '../base/errors.ts';
 import { type Fields, foundText, isRecord, isTexts } from '../base/value-checks.ts';
 import type { Dependency, Readiness, SystemDefinition } from './definition.ts';
 
-/** Checks the definition of a system under test, and returns it. Throws a UsageError that names all mistakes in the definition. */
+/** Validates and returns the definition of a system under test. Throws a UsageError that lists every problem in the definition. */
 export function defineSystem<const Options extends string = never>(
   definition: SystemDefinition<Options>,
 ): SystemDefinition {
   const wrong = wrongInDefinition(definition);
-  // The cast is safe, because the functions of the definition get only its own options.
+  // The cast is safe because the definition's functions are only ever passed the options that it declares.
   if (wrong.length === 0) return definition as unknown as SystemDefinition;
   throw new UsageError('bad-system', `the definition of a system is wrong: ${wrong.join('; ')}`, {
     remedy: 'docs/your-own-system.md has an example.',
   });
 }
 
-/** The default time limit for the start of a node, and for the function `ready.cluster` after that, in milliseconds. */
+/** The default time limit for a node to start, and for the subsequent `ready.cluster` call, in milliseconds. */
 export const defaultReadyTimeoutMs = 60_000;
 
-/** The description of a type of value, and the function that checks whether a value is of this type. */
+/** A description of a type, paired with a predicate that tests whether a value has that type. */
 export type Shape = readonly [expected: string, is: (value: unknown) => boolean];
 
 export const text: Shape = ['a text', (value) => typeof value === 'string' && value !== ''];
@@ -89,7 +89,7 @@ const readyFields: Readonly<Record<keyof Readiness, Shape>> = {
   clusterTimeoutMs: duration,
 };
 
-/** All mistakes in a definition, such as `port: expected a port from 1 to 65535, found "http"`. */
+/** Returns all problems in a definition, such as `port: expected a port from 1 to 65535, found "http"`. */
 function wrongInDefinition(definition: unknown): readonly string[] {
   if (!isRecord(definition)) return [`expected an object, found ${foundText(definition)}`];
   const { program, image, simulate, administration, ready, dependencies, clients = {} } = definition;
@@ -121,7 +121,7 @@ function wrongInDependency([name, dependency]: [string, unknown]): readonly stri
   ];
 }
 
-/** The mistakes in a record's fields. `prefix` stands before the names of fields. */
+/** Returns the problems in a record's fields. `prefix` is prepended to each field name. */
 export function wrongFields(
   record: Fields,
   shapes: Readonly<Record<string, Shape>>,
@@ -163,7 +163,7 @@ function isOption({ summary, default: initial, values }: Fields): boolean {
 }
 
 /**
- * Whether the value is a regular expression. Compares the name of the class, because tests and module loaders may have other copies of built-in
+ * Whether the value is a regular expression. Compares the class name, because tests and module loaders may have their own copies of the built-in
  * classes.
  */
 function isRegExp(value: unknown): boolean {

@@ -12,109 +12,109 @@ import type { TestedNode } from './tested-node.ts';
 import type { TypedClients } from './typed-clients.ts';
 
 /**
- * Describes a system under test: how its nodes are made, when they are ready, how clients use them, and what the system promises. The Raft node of
- * this project is described in the same way, in src/node.
+ * Describes a system under test: how its nodes are created, when they are ready, how clients use them, and what the system promises. This project's
+ * Raft node is described the same way, in src/node.
  */
 export interface SystemDefinition<Options extends string = string> {
-  /** The name of the system: letters, digits and hyphens. Reports and the folders of runs have this name. */
+  /** The system's name, which may contain letters, digits and hyphens. It is used to name reports and run folders. */
   readonly name: string;
-  /** Options that only this system has. Users set them with `--option name=value`, and functions read them from `cluster.options`. */
+  /** Options specific to this system. Users set them with `--option name=value`, and the definition's functions read them from `cluster.options`. */
   readonly options?: Readonly<Record<Options, SystemOption>>;
 
   /**
-   * The Node.js program that each node runs, in JavaScript or TypeScript, by its path from the system's module. It needs no changes for the
-   * test. In Docker it runs in an image that is made from its package, unless there is an `image`.
+   * The path to the Node.js program that each node runs, relative to the system's module. The program may be JavaScript or TypeScript, and runs
+   * unmodified. In Docker, it runs in an image built from its package unless `image` is set.
    */
   readonly program?: string;
   /**
-   * The image of the nodes' containers. Any image works, and nothing has to be installed in it. Not needed with `program` or `simulate`. A function gets
-   * the system's own options, so that `--option version=4.2.6` can choose the image.
+   * The container image for the nodes. Any image works, and nothing needs to be installed in it. Optional if `program` or `simulate` is set. If this
+   * is a function, it receives the system's own options, so that `--option version=4.2.6` can select the image.
    */
   readonly image?: ImageSource | ((options: Readonly<Record<Options, string>>) => ImageSource);
   /**
-   * The command that a container runs: a program and its arguments. If the image has an entrypoint, the entrypoint gets the whole command as
-   * arguments, as in a compose file. With `program`, all of these words are arguments of that program.
+   * The command that a container runs: a program and its arguments. If the image has an entrypoint, the whole command is passed to it as arguments,
+   * as in a Compose file. If `program` is set, the whole command is passed as arguments to that program.
    */
   readonly command?: (node: PlannedNode, cluster: ClusterPlan<Options>) => readonly string[];
   /**
-   * Environment variables. With a `program`, a node also has `PORT` (the system's port), `NODE_NAME` (its own name) and `NODES` (the names
-   * of all nodes, separated by commas), unless other values are given here.
+   * A node's environment variables. If `program` is set, each node also gets `PORT` (the system's port), `NODE_NAME` (its own name) and `NODES` (a
+   * comma-separated list of all node names), unless they are overridden here.
    */
   readonly environment?: (node: PlannedNode, cluster: ClusterPlan<Options>) => Readonly<Record<string, string>>;
-  /** The contents of text files, by their absolute paths in the container. */
+  /** The contents of text files to create in the container, keyed by absolute path. */
   readonly files?: (node: PlannedNode, cluster: ClusterPlan<Options>) => Readonly<Record<string, string>>;
   /** The port that clients connect to. */
   readonly port: number;
-  /** The number of nodes, unless `--nodes` is given. By default 5. */
+  /** The number of nodes, unless overridden by `--nodes`. Defaults to 5. */
   readonly nodes?: number;
   /**
-   * Programs that serve no clients but that the nodes need, such as a database or a mail server. The nodes reach them by these names. While a
-   * fault hits one of them or cuts it off, the nodes need not work. If the nodes are services of docker-compose, a list of names is enough.
+   * Programs that the nodes need but that serve no clients, such as a database or a mail server. Nodes reach each dependency by its name. The nodes
+   * are not required to work while a dependency is faulted or cut off. If the nodes are docker-compose services, a list of names is enough.
    */
   readonly dependencies?: readonly string[] | Readonly<Record<string, Dependency>>;
 
   /**
-   * Makes the harness restart nodes, for systems that exit on errors and rely on a supervisor. A node that exits with an error is started again after
-   * a second, up to five times in a row. The run is invalid only if the node does not stay up in the end. By default, no node may exit by itself.
+   * Makes the harness restart nodes, for systems that exit on errors and rely on a supervisor. A node that exits with an error is restarted after one
+   * second, up to five times in a row. The run is invalid only if the node ultimately fails to stay up. By default, no node may exit on its own.
    */
   readonly restart?: 'on-failure';
 
   readonly ready?: Readiness<Options>;
   /**
-   * Returns the state of one node, or rejects if the node does not answer. With this function, a run begins once a node leads, faults can aim at
-   * leaders, and the report shows who led.
+   * Returns a node's status, or rejects if the node does not respond. If this function is provided, a run starts once there is a leader, faults can
+   * target leaders, and the report shows which nodes were leader.
    */
   readonly status?: (node: TestedNode, cluster: ClusterPlan<Options>) => Promise<NodeStatus>;
-  /** Returns the version of the system for the report. Called once, for one node. */
+  /** Returns the system's version for the report. Called once, on a single node. */
   readonly version?: (node: TestedNode, cluster: ClusterPlan<Options>) => Promise<string>;
-  /** Selects the files of the directory `/data` that are kept with a run, by their paths in it. By default all of them. */
+  /** Selects which files in `/data` are kept with a run. It is matched against paths relative to `/data`. By default, all files are kept. */
   readonly keep?: RegExp;
-  /** Patterns for lines of a node's output that make a run invalid. The usual messages of crashing programs need no pattern. */
+  /** Patterns for lines of node output that make a run invalid. Common crash messages are recognized without a pattern. */
   readonly failingLines?: readonly RegExp[];
-  /** Patterns for lines that look like messages of a crash but are harmless. */
+  /** Patterns for lines that look like crash messages but are harmless. */
   readonly harmlessLines?: readonly RegExp[];
 
   readonly administration?: Administration;
 
   /**
-   * Starts a node on a simulated machine. Resolves once the node serves clients on `port`. For programs that get their clock, disk and network
-   * from outside, such as users of the Raft library. Each node has its own copy of the module.
+   * Starts a node on a simulated machine. Resolves once the node is serving clients on `port`. Intended for programs whose clock, disk and network
+   * are injected, such as those built on the Raft library. Each node gets its own copy of the module.
    */
   readonly simulate?: (machine: SimulatedMachine) => Promise<unknown>;
   /**
-   * Prepares the clients of a simulation: makes the functions of this definition run on virtual time, on one machine that all clients share. The
-   * harness adds this function to the definitions of users.
+   * Prepares a simulation's clients by making this definition's functions run in virtual time, on one machine shared by all clients. The harness adds
+   * this function to user-supplied definitions.
    */
   readonly simulateClients?: (machine: SimulatedMachine, clock: Clock) => Promise<SimulatedClients>;
   readonly observer?: SystemObserver;
 
-  /** The promised consistency model for each workload, such as `{ append: 'snapshot-isolation' }`. By default the strongest one. */
+  /** The promised consistency model for each workload, such as `{ append: 'snapshot-isolation' }`. Defaults to the strongest model. */
   readonly promises?: (options: Readonly<Record<Options, string>>) => Readonly<Record<string, string>>;
   /** The nemeses that the system promises to survive. A run uses them unless `--nemesis` is given. */
   readonly survives?: readonly string[];
   /**
-   * The maximum time until a healthy majority serves clients again after a fault, in milliseconds. A run that exceeds it is invalid. By
-   * default 15,000. A `program` promises no such time unless it is given.
+   * The maximum time for a healthy majority to resume serving clients after a fault, in milliseconds. A run that exceeds it is invalid. Defaults to
+   * 15,000, except that a system with a `program` has no limit by default.
    */
   readonly failoverMs?: number;
 
-  /** The functions that open a client of a node, by workload. */
+  /** The functions that open a client for a node, keyed by workload. */
   readonly clients: SystemClients<Options>;
 }
 
 /**
- * A program that the nodes of a system need. It is described like the system itself, and runs on a machine of its own. It starts before the nodes, and
- * ends after them.
+ * A program that a system's nodes depend on. It is described like the system itself and runs on its own machine. It starts before the nodes and stops
+ * after them.
  */
 export interface Dependency
   extends Pick<SystemDefinition, 'program' | 'image' | 'command' | 'environment' | 'files' | 'keep' | 'simulate'> {
-  /** The port at which the nodes reach the program. Only services of docker-compose need none. */
+  /** The port on which the nodes reach the program. Required except for docker-compose services. */
   readonly port?: number;
   /** By default, the program is ready when its port accepts connections. */
   readonly ready?: Pick<Readiness, 'node' | 'nodeTimeoutMs'>;
   /**
-   * The nemeses that may hit the program itself, such as `kill`, because it keeps its promises then. By default none: faults only cut, slow and
-   * disturb its connections.
+   * The nemeses, such as `kill`, that may target the program itself because it keeps its promises under them. Defaults to none, in which case faults
+   * only cut, slow or disrupt its connections.
    */
   readonly survives?: readonly string[];
 }
@@ -123,7 +123,7 @@ export type SystemClients<Options extends string = string> = {
   readonly [Workload in keyof TypedClients]?: OpenClient<TypedClients[Workload], Options>;
 } & { readonly [workload: string]: OpenClient<object, Options> | undefined };
 
-/** Opens a client of a node. If it rejects or throws, the client's first operation was never sent. */
+/** Opens a client for a node. If this function rejects or throws, the client's first operation counts as never sent. */
 export type OpenClient<Typed, Options extends string = string> = (
   node: TestedNode,
   cluster: ClusterPlan<Options>,
@@ -132,24 +132,24 @@ export type OpenClient<Typed, Options extends string = string> = (
 export interface SystemOption {
   readonly summary: string;
   readonly default: string;
-  /** The allowed values. By default any text is allowed. */
+  /** The allowed values. By default, any string is allowed. */
   readonly values?: readonly string[];
 }
 
 export type ImageSource =
-  /** The name of a container image. If the container engine does not have the image, it pulls it from a registry. */
+  /** The name of a container image. The container engine pulls the image from a registry if it is not available locally. */
   | string
-  /** An image that is built from packages of Debian. `run` has further shell commands. */
+  /** An image built from Debian packages. `run` lists additional shell commands. */
   | { readonly packages: readonly string[]; readonly run?: readonly string[] }
   /**
-   * An image with packages of conda-forge, such as `mongodb=4.2.6`, in /opt/conda. It has old versions of many databases. `run` has further shell
-   * commands. `micromamba` must be installed on this machine.
+   * An image with conda-forge packages, such as `mongodb=4.2.6`, installed in /opt/conda. Old versions of many databases are available on
+   * conda-forge. `run` lists additional shell commands. Requires `micromamba` on this machine.
    */
   | { readonly conda: readonly string[]; readonly run?: readonly string[] }
   /**
-   * An image that is built from a Dockerfile. Paths are relative to the system's module. The context is a folder, or files and folders by
-   * their paths in the context; by default, it is the folder of the Dockerfile. If the Dockerfile declares `ARG BASE_IMAGE`, the value is an
-   * image of Debian with Node.js.
+   * An image built from a Dockerfile. Paths are relative to the system's module. `context` is either a folder or a map from paths in the build
+   * context to files and folders. It defaults to the Dockerfile's folder. If the Dockerfile declares `ARG BASE_IMAGE`, that argument is set to a
+   * Debian image with Node.js.
    */
   | {
       readonly dockerfile: string;
@@ -157,11 +157,11 @@ export type ImageSource =
       readonly buildArguments?: Readonly<Record<string, string>>;
     }
   /**
-   * Containers that docker-compose has started already. Each of these services of the project is one node with the same name. After the run
-   * the containers are as they were before.
+   * Containers already started by docker-compose. Each listed service becomes a node with the same name. After the run, the containers are restored
+   * to their previous state.
    */
   | { readonly compose: string; readonly services: readonly string[] }
-  /** A container of the package testcontainers or its modules. Its image, command, environment and files are used. */
+  /** A container from `testcontainers` or one of its modules. The harness uses the container's image, command, environment and files. */
   | { readonly container: (node: PlannedNode, cluster: ClusterPlan) => GenericContainer };
 
 export type ComposeProject = Extract<ImageSource, { readonly compose: string }>;
@@ -170,34 +170,37 @@ export function isProject(image: SystemDefinition['image']): image is ComposePro
   return typeof image === 'object' && 'compose' in image;
 }
 
-/** The image of a system with these options. Undefined if it runs a `program` in an image that the harness makes. */
+/** Returns a system's image for the given options, or undefined if the system runs a `program` in an image built by the harness. */
 export function imageOf({ image }: SystemDefinition, options: ClusterPlan['options']): ImageSource | undefined {
   return typeof image === 'function' ? image(options) : image;
 }
 
-/** The dependencies of a system by name. Those in a plain list have empty descriptions. */
+/** Returns a system's dependencies, keyed by name. Dependencies given as a plain list of names get empty descriptions. */
 export function dependenciesOf({ dependencies = {} }: SystemDefinition): ReadonlyMap<string, Dependency> {
   return new Map(isTexts(dependencies) ? dependencies.map((name) => [name, {}]) : Object.entries(dependencies));
 }
 
-/** The description of the program that a node runs: the system itself, or one of its dependencies in the form of a system without clients. */
+/**
+ * Returns the description of the program that a node runs. This is either the system itself or one of its dependencies, represented as a system with
+ * no clients.
+ */
 export function programOf(system: SystemDefinition, node: string): SystemDefinition {
   const dependency = dependenciesOf(system).get(node);
   if (dependency === undefined) return system;
   return { port: system.port, ...dependency, name: `${system.name}-${node}`, clients: {} };
 }
 
-/** The descriptions of all programs of a system: that of its nodes, and those of its dependencies. */
+/** Returns the descriptions of a system's node program and all of its dependencies. */
 function programsOf(system: SystemDefinition): readonly Pick<SystemDefinition, 'program' | 'image' | 'simulate'>[] {
   return [system, ...dependenciesOf(system).values()];
 }
 
-/** Whether the nodes of a system and its dependencies can run in containers. */
+/** Whether a system's nodes and dependencies can run in containers. */
 export function canRunInDocker(system: SystemDefinition): boolean {
   return isProject(system.image) || programsOf(system).every(({ image, program }) => (image ?? program) !== undefined);
 }
 
-/** Whether the nodes of a system and its dependencies can run in a simulation. */
+/** Whether a system's nodes and dependencies can run in a simulation. */
 export function canBeSimulated(system: SystemDefinition): boolean {
   return programsOf(system).every(({ simulate, program }) => (simulate ?? program) !== undefined);
 }
@@ -206,117 +209,120 @@ export function canBeSimulated(system: SystemDefinition): boolean {
 export interface PlannedNode {
   readonly name: string;
   /**
-   * The IP address of the node, or a name in simulations. It may change when a simulated node or a container of docker-compose is started
-   * again. Nodes can also reach each other by their names.
+   * The node's IP address, or a host name in simulations. It may change when a simulated node or a docker-compose container is restarted. Nodes can
+   * also reach each other by name.
    */
   readonly host: string;
 }
 
 export interface ClusterPlan<Options extends string = string> {
-  /** An id that differs between runs. Useful for tokens that separate clusters. */
+  /** An id that is unique to this run. Useful for tokens that keep clusters apart. */
   readonly id: string;
   readonly nodes: readonly PlannedNode[];
   /** The programs that the nodes depend on, such as a database. */
   readonly dependencies: readonly PlannedNode[];
-  /** The seed of the run, for nodes that need random numbers. */
+  /** The run's seed, for nodes that need random numbers. */
   readonly seed: number;
   /** The system's own options, including defaults. */
   readonly options: Readonly<Record<Options, string>>;
 }
 
-/** The clients of a simulated system, whose code runs on virtual time. */
+/** The clients of a simulated system. Their code runs in virtual time. */
 export interface SimulatedClients {
-  /** The definition of the system, with functions that run on the simulated machine of the clients. */
+  /** The system's definition, with functions that run on the clients' simulated machine. */
   readonly system: SystemDefinition;
-  /** Sends the clients' HTTP requests to the nodes. Null if the nodes do not serve HTTP but use `SimulatedMachine.server`. */
+  /** Sends the clients' HTTP requests to the nodes. Null if the nodes use `SimulatedMachine.server` instead of serving HTTP. */
   readonly http: RequestClient | null;
 }
 
-/** The machine of one simulated node, as the node's program sees it. Each start of the node creates a new object, but the files on the disk stay. */
+/** A simulated node's machine, as seen by the node's program. Each start of the node creates a new object, but the files on disk persist. */
 export interface SimulatedMachine {
   /** The name of the node. */
   readonly node: string;
-  /** The number of times that the node was started, from 1. */
+  /** The number of times the node has started; 1 on the first start. */
   readonly start: number;
-  /** The present addresses of all nodes. */
+  /** The current addresses of all nodes. */
   readonly cluster: ClusterPlan;
   readonly clock: Clock;
   readonly disk: Disk;
   readonly network: Network;
-  /** TCP sockets that behave like those of an operating system. */
+  /** TCP sockets that behave like operating system sockets. */
   readonly sockets: Sockets;
-  /** The files of `disk`, with calls like those of an operating system. They serve programs that are not written for the interface of `disk`. */
+  /** An OS-style file system API on top of `disk`, for programs that were not written against the `Disk` interface. */
   readonly files: FileSystem;
   readonly random: Random;
-  /** Serves requests of clients and of other nodes. */
+  /** Serves requests from clients and other nodes. */
   readonly server: RequestServer;
-  /** Sends requests to the servers of other nodes. */
+  /** Sends requests to other nodes' servers. */
   readonly client: RequestClient;
   /**
-   * Runs code that is not written for virtual time, such as ordinary Node.js programs. Each event of such code gets its own turn of Node's event
-   * loop.
+   * Runs code that was not written for virtual time, such as ordinary Node.js programs. Each event in such code gets its own turn of the Node.js
+   * event loop.
    */
   readonly eventLoop: EventLoop;
-  /** Adds a line to the output of the node. */
+  /** Appends a line to the node's output. */
   readonly log: (line: string) => void;
   /**
-   * Records that the node has reached the named state. A swarm (many random simulations) repeats the options of runs that reach rare states. Null
-   * if this run is not part of a swarm.
+   * Records that the node has reached the named state. A swarm (many random simulations) reuses the options of runs that reach rare states. Null if
+   * this run is not part of a swarm.
    */
   readonly reached: ((state: string) => void) | null;
-  /** Names something that this run did not try, because the simulation of the node cannot do it. The report says so. */
+  /** Records something that this run did not try because the node's simulation does not support it. It is listed in the report. */
   readonly notTried: (what: string) => void;
-  /** Writes the trace of the node. `append` takes whole lines, each with a time from `nowNs`. Null if no trace is needed. */
+  /** Writes the node's trace. `append` accepts whole lines, each with a timestamp from `nowNs`. Null if no trace is needed. */
   readonly trace: { nowNs(): number; append(lines: string): void } | null;
-  /** The value that `ClusterWatch.started` returned for this node. Null if nothing watches the cluster. */
+  /** The value that `ClusterWatch.started` returned for this node. Null if the cluster is not being watched. */
   readonly watch: unknown;
-  /** Ends the process of the node because of an error. */
+  /** Terminates the node's process with an error. */
   readonly exit: (error: Error) => void;
   /**
-   * Sets what the program does when it is asked to end, like a handler of SIGTERM. The process ends when the promise resolves. Without a handler it
-   * ends at once.
+   * Registers a handler for termination requests, like a SIGTERM handler. The process exits when the handler's promise resolves. Without a handler,
+   * the process exits immediately.
    */
   readonly onTerminate: (end: () => Promise<unknown>) => void;
 }
 
-/** Says when a system is ready. A function that rejects is called again until it resolves. Durations are in milliseconds. */
+/** Defines when a system is ready. A function that rejects is retried until it resolves. Durations are in milliseconds. */
 export interface Readiness<Options extends string = string> {
   /** Resolves when the node is ready. Without this function, a node is ready when its port accepts connections. */
   readonly node?: (node: TestedNode, cluster: ClusterPlan<Options>) => Promise<unknown>;
-  /** The time limit for the start of a node, in milliseconds. By default 60,000. On an overloaded machine it is up to ten times as long. */
+  /**
+   * The time limit for a node to start, in milliseconds. Defaults to 60,000. On an overloaded machine, the limit is extended by up to a factor of
+   * ten.
+   */
   readonly nodeTimeoutMs?: number;
   /** Called once all nodes are ready and before the first fault, for example to create tables or to wait for replicas. */
   readonly cluster?: (nodes: readonly TestedNode[], cluster: ClusterPlan<Options>) => Promise<unknown>;
-  /** The time limit for `cluster`, in milliseconds. By default 60,000. */
+  /** The time limit for `cluster`, in milliseconds. Defaults to 60,000. */
   readonly clusterTimeoutMs?: number;
 }
 
-/** The state of a node, as the node itself reports it. */
+/** A node's self-reported status. */
 export interface NodeStatus {
   readonly leads: boolean;
   /** The leader that the node follows, if it knows one. */
   readonly leader?: string | null;
-  /** The term of the node, as in Raft. If two nodes report that they lead, the one with the higher term counts. */
+  /** The node's term, as in Raft. If two nodes both claim to be leader, the one with the higher term takes precedence. */
   readonly term?: number;
-  /** The index of the last log entry. It helps to explain the anomaly `no-recovery`. */
+  /** The index of the last log entry. Used to explain the `no-recovery` anomaly. */
   readonly lastIndex?: number;
-  /** The index of the last committed log entry. It helps to explain the anomaly `no-recovery`. */
+  /** The index of the last committed log entry. Used to explain the `no-recovery` anomaly. */
   readonly commitIndex?: number;
   /**
-   * The index of the last log entry that a stored snapshot covers. 0 if there is no snapshot. Faults with `every=snapshot` need this value in
-   * Docker.
+   * The index of the last log entry covered by a stored snapshot, or 0 if there is no snapshot. In Docker, faults with `every=snapshot` require this
+   * value.
    */
   readonly snapshotIndex?: number;
   /** On a leader, the index of the last log entry that each other member has acknowledged. */
   readonly matchIndexes?: Readonly<Record<string, number>> | null;
-  /** The number of times that the node was started, from 1. */
+  /** The number of times the node has started; 1 on the first start. */
   readonly boot?: number;
-  /** The node's monotonic clock in nanoseconds. It proves that a fault of the clock took effect. */
+  /** The node's monotonic clock, in nanoseconds. Used as evidence that a clock fault took effect. */
   readonly nowNs?: number;
-  /** The node's wall clock in milliseconds since 1970. It proves that a fault of the clock took effect. */
+  /** The node's wall clock, in milliseconds since the Unix epoch. Used as evidence that a clock fault took effect. */
   readonly wallMs?: number;
   readonly members?: readonly SystemMember[];
-  /** Whether the list of members is committed. By default true. */
+  /** Whether the member list is committed. Defaults to true. */
   readonly membersCommitted?: boolean;
 }
 
@@ -324,14 +330,14 @@ export interface SystemMember {
   readonly id: string;
   /** The address at which other members reach this one, if the system reports it. */
   readonly address?: string;
-  /** The role of the member in the cluster: `voter`, `learner`, or another word that the system uses. */
+  /** The member's role in the cluster: `voter`, `learner` or a system-specific name. */
   readonly standing: string;
 }
 
-/** Commands of an operator to a running cluster. The nemeses `membership`, `transfer` and `upgrade` use them. */
+/** Operator commands for a running cluster, used by the `membership`, `transfer` and `upgrade` nemeses. */
 export interface Administration {
   /**
-   * Changes the members of the cluster to `members`. `through` is the node that gets the request: the leader if it is known, otherwise any running
+   * Changes the cluster's membership to `members`. `through` is the node that receives the request: the leader if it is known, otherwise any running
    * node.
    */
   readonly changeMembers?: (
@@ -340,6 +346,6 @@ export interface Administration {
     cluster: ClusterPlan,
   ) => Promise<unknown>;
   readonly transferLeadership?: (leader: TestedNode, to: PlannedNode, cluster: ClusterPlan) => Promise<unknown>;
-  /** The image of a newer version of the system. The nodes are restarted with this image one after the other, and keep their files in `/data`. */
+  /** The image for a newer version of the system. Nodes are restarted with this image one at a time, and keep their files in `/data`. */
   readonly upgradeTo?: ImageSource;
 }

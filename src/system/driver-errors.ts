@@ -3,17 +3,17 @@ import type { DriverErrorValue } from '../checker/driver-errors.ts';
 import type { SystemDefinition } from './definition.ts';
 
 /**
- * The asynchronous context in which the functions and clients of a system run. It shows which uncaught errors come from them: database drivers raise
- * errors outside of calls, for example when the server of an idle connection is killed, and Node.js would end the process. All other uncaught errors
- * still end the run.
+ * The async context in which a system's functions and clients run. It identifies the uncaught errors that originate from them. Database drivers can
+ * raise errors outside any call, for example when the server behind an idle connection is killed, and Node.js would normally exit. All other uncaught
+ * errors still end the run.
  */
 const context = new AsyncLocalStorage<((error: unknown) => void) | undefined>();
 let isListening = false;
 
-/** Runs `call`, and attributes errors of database drivers in it to a node. `node` is empty if the call concerns all nodes. */
+/** Runs `call` and attributes any database driver errors it causes to `node`. `node` is empty if the call applies to all nodes. */
 type Within = <Result>(node: string, call: () => Result) => Result;
 
-/** Returns a copy of the system in which uncaught errors of database drivers do not end the process. `raised` gets these errors. */
+/** Returns a copy of the system in which uncaught database driver errors are passed to `raised` instead of terminating the process. */
 export function withDriverErrors(
   system: SystemDefinition,
   raised: (error: DriverErrorValue) => void,
@@ -29,12 +29,12 @@ export function withDriverErrors(
   return { ...functionsWithin(system, within), clients: Object.fromEntries(clients) };
 }
 
-/** Runs code of the harness that a driver calls. Uncaught errors in this code are not attributed to the driver. */
+/** Runs harness code that was called by a driver. Uncaught errors in that code are not attributed to the driver. */
 export function outsideOfDrivers(call: () => void): void {
   context.run(undefined, call);
 }
 
-/** Whether the present uncaught exception comes from a driver. */
+/** Whether the current uncaught exception came from a driver. */
 export function isOfDriver(): boolean {
   return context.getStore() !== undefined;
 }
@@ -42,11 +42,14 @@ export function isOfDriver(): boolean {
 function passOn(error: unknown): void {
   const raised = context.getStore();
   if (raised !== undefined) raised(error);
-  // Ends the process as Node.js would do without this listener.
+  // Terminate the process, as Node.js would without this listener.
   else if (process.listenerCount('uncaughtException') === 1) throw error;
 }
 
-/** Makes all functions of a definition run through `within`. The first argument of each function is the node that it concerns, or a list of nodes. */
+/**
+ * Wraps every function in a definition so that it runs through `within`. Each function's first argument is the node it applies to, or a list of
+ * nodes.
+ */
 function functionsWithin<Part extends object>(part: Part, within: Within): Part {
   const entries = Object.entries(part).map(([name, value]: [string, unknown]) => {
     if (typeof value === 'function') {

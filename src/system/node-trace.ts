@@ -1,14 +1,14 @@
-/** A summary of a node's trace, whose size is limited. Times are in nanoseconds on the node's own clock. */
+/** A bounded-size summary of a node's trace. Times are in nanoseconds on the node's own clock. */
 export interface NodeTrace {
   readonly node: string;
   readonly lines: number;
   /** The number of lines that could not be parsed, for example because the node was killed while writing. */
   readonly badLines: number;
-  /** The time from which parts of the trace are missing, because it was too long. Null if the trace is complete. */
+  /** The time after which the trace is incomplete because it grew too long. Null if the trace is complete. */
   readonly cutAt: number | null;
   readonly boots: readonly Boot[];
   readonly roles: readonly RoleChange[];
-  /** The commit index over time. Some values are left out, but no decrease. */
+  /** The commit index over time. Some values are omitted, but every decrease is kept. */
   readonly commits: readonly CommitPoint[];
   readonly silences: readonly Silence[];
   readonly milestones: readonly Milestone[];
@@ -27,7 +27,7 @@ export interface RoleChange {
   readonly time: number;
   readonly boot: number;
   readonly role: 'follower' | 'pre-candidate' | 'candidate' | 'leader';
-  /** The term of the node. Null if the node has just started and has not reported its term yet. */
+  /** The node's term. Null if the node has just started and has not yet reported its term. */
   readonly term: number | null;
 }
 
@@ -36,15 +36,17 @@ export interface CommitPoint {
   readonly commitIndex: number;
 }
 
-/** An event of a node: it stored a snapshot (`snapshot`), installed one from the leader (`installed`), or changed its members (`members`). */
+/**
+ * A notable event on a node: storing a snapshot (`snapshot`), installing a snapshot from the leader (`installed`) or a membership change (`members`).
+ */
 export interface Milestone {
   readonly time: number;
   readonly kind: 'snapshot' | 'installed' | 'members';
-  /** The index of the last entry in the snapshot, or the members. */
+  /** For a snapshot, the index of its last entry. For a membership change, the members. */
   readonly what: string;
 }
 
-/** A period without any line in the trace. The node was stopped or paused, or had nothing to report because messages are not traced. */
+/** A period with no trace lines. The node was stopped or paused, or had nothing to report because messages are not traced. */
 export interface Silence {
   readonly from: number;
   readonly to: number;

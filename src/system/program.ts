@@ -4,8 +4,8 @@ import { askedDefinition } from './asked-definition.ts';
 import type { ClusterPlan, PlannedNode, SystemDefinition } from './definition.ts';
 
 /**
- * The environment variables of one node, besides those that its machine has anyway. Every way to run a system's `program` uses this
- * function, so that the program finds the same variables everywhere.
+ * Returns the environment variables that a node gets in addition to its machine's defaults. Every way of running a system's `program` uses this
+ * function, so the program sees the same variables everywhere.
  */
 export function programEnvironment(
   system: SystemDefinition,
@@ -19,8 +19,8 @@ export function programEnvironment(
 }
 
 /**
- * The folder of a program's package, which is the program's working directory: the nearest one with a package.json, at the program or above
- * it. Without a package.json it is the program's own folder.
+ * Returns a program's package folder, which is also its working directory. This is the nearest enclosing folder with a package.json, or the program's
+ * own folder if there is none.
  */
 export function programFolder(program: string): string {
   const own = dirname(program);

@@ -7,48 +7,51 @@ export interface Focus {
   readonly anomaly: Anomaly;
   readonly fromNs: number;
   readonly untilNs: number;
-  /** The rule of the nodes' protocol that was broken. Null if the anomaly is of another kind. */
+  /** The protocol rule that the nodes violated. Null for other kinds of anomaly. */
   readonly rule: BrokenRule | null;
-  /** The client operations that the anomaly cites. If these do not explain the anomaly, the last earlier writes on the same key are included. */
+  /**
+   * The client operations that the anomaly cites. If they are not enough to explain it, the most recent preceding writes to the same key are included
+   * as well.
+   */
   readonly operations: readonly Pair[];
   /** The indices of the invocations that the anomaly cites. */
   readonly cited: ReadonlySet<number>;
 }
 
-/** One sentence of a story: something that happened to a node, or a message between two. Times are in nanoseconds since the run began. */
+/** One sentence of a story: an event on a node, or a message between two nodes. Times are in nanoseconds since the run began. */
 export interface StoryStep {
   readonly timeNs: number;
   readonly kind: 'event' | 'message' | 'lost' | 'crash' | 'start';
-  /** The nodes that the step happened to. For a message, its receiver. */
+  /** The nodes affected by the step. For a message, this is the receiver. */
   readonly nodes: readonly string[];
   /** The sender, if the step is a message. */
   readonly from?: string;
   /** The time at which the message was sent. */
   readonly sentNs?: number;
   readonly words: string;
-  /** The importance of the step, from 1 (every reader must know it) to 6 (it happens all the time). */
+  /** The step's importance, from 1 (essential) to 6 (routine). */
   readonly weight: 1 | 2 | 3 | 4 | 5 | 6;
-  /** Whether a correct system would not have done this. */
+  /** Whether this step is something that a correct system would not do. */
   readonly isWrong?: boolean;
   /** Whether the anomaly is about this step. */
   readonly isCited?: boolean;
   readonly election?: 'considered' | 'begun' | 'won';
   /** The index of an operation that the page shows in detail. */
   readonly operation?: number;
-  /** The position of a fault in the list of faults on the page. */
+  /** The fault's index in the page's fault list. */
   readonly fault?: number;
-  /** Steps with the same value repeat each other, such as attempts to be elected. The story may leave out some of them. */
+  /** Steps with the same value are repetitions of each other, such as successive election attempts. The story may omit some of them. */
   readonly alike?: string;
 }
 
-/** The events that explain an anomaly. The page shows `steps`, which are in the order of time. */
+/** The events that explain an anomaly. The page shows `steps`, which are in chronological order. */
 export interface Story {
   readonly steps: readonly StoryStep[];
   /** The number of steps in the same period that the page does not show. */
   readonly leftOut: { readonly messages: number; readonly others: number };
 }
 
-/** Whether an operation only reads. */
+/** Whether an operation is read-only. */
 export function isRead({ f, value }: Operation): boolean {
   if (f === 'read' || f === 'deliveries') return true;
   return f === 'txn' && Array.isArray(value) && value.every((part) => Array.isArray(part) && part[0] === 'r');

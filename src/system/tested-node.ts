@@ -3,7 +3,7 @@ import type { Callback, Outcome } from '../base/errors.ts';
 import type { Address, ApiRequest, ApiResponse } from '../base/network.ts';
 import type { Operation } from '../history/operation.ts';
 
-/** A node of a running cluster, for the functions and clients of a system. */
+/** A node in a running cluster, as passed to a system's functions and clients. */
 export class TestedNode {
   readonly name: string;
   readonly #ports: NodeAccess;
@@ -16,38 +16,38 @@ export class TestedNode {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** The host name or IP address for clients. Other nodes use the `host` of its `PlannedNode`. */
+  /** The host name or IP address that clients connect to. Other nodes use `PlannedNode.host` instead. */
   get host(): string {
     return this.#ports.clientAddress(this.name).host;
   }
 
-  /** The port at which clients reach the node. It may differ from the port in the system's definition, to which it leads. */
+  /** The port that clients connect to. It maps to the port in the system's definition, but may have a different number. */
   get port(): number {
     return this.#ports.clientAddress(this.name).port;
   }
 
   /**
-   * Resolves to the address at which clients reach another port of this node, or of the given one. Drivers need it if a server redirects them
-   * to another node, because the address that the server tells may be out of reach.
+   * Resolves to the address at which clients can reach another port on `node`, which defaults to this node. Drivers need this when a server redirects
+   * them to another node, because the address that the server advertises may be unreachable.
    */
   reach(port: number, node = this.name): Promise<Address> {
     return this.#ports.reach(node, port);
   }
 
-  /** Sends an HTTP GET and resolves to the JSON body of the response. Rejects like `post`. */
+  /** Sends an HTTP GET request and resolves to the JSON response body. Rejects with the same errors as `post`. */
   get<Body>(path: string): Promise<Body> {
     return this.#request({ method: 'GET', path });
   }
 
   /**
-   * Sends a JSON body by HTTP POST and resolves to the JSON body of the response. Rejects with `Refused` if nothing was sent, with a
-   * `ResponseError` if the status is not 2xx, and otherwise with the reason, such as a time-out.
+   * Sends an HTTP POST request with a JSON body and resolves to the JSON response body. Rejects with `Refused` if nothing was sent, with a
+   * `ResponseError` if the status is not 2xx, and otherwise with the underlying error, such as a timeout.
    */
   post<Body>(path: string, body: unknown): Promise<Body> {
     return this.#request({ method: 'POST', path, body });
   }
 
-  /** Creates a promise like `new Promise`. In a simulation, virtual time does not advance before the code that awaits the promise has run. */
+  /** Creates a promise, like `new Promise`. In a simulation, virtual time does not advance until the code awaiting the promise has run. */
   promise<Value>(executor: (resolve: (value: Value) => void) => void): Promise<Value> {
     return this.#ports.clock.promise(executor);
   }
@@ -66,17 +66,17 @@ export class TestedNode {
   }
 }
 
-/** The functions of a cluster that a `TestedNode` uses. */
+/** The cluster functions that a `TestedNode` uses. */
 interface NodeAccess {
   readonly clock: Clock;
-  /** The address at which clients reach the node at present. */
+  /** The address at which clients can currently reach the node. */
   clientAddress(node: string): Address;
-  /** Resolves to the address at which clients reach another port of the node. */
+  /** Resolves to the address at which clients can reach another port on the node. */
   reach(node: string, port: number): Promise<Address>;
   call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void;
 }
 
-/** A response with an HTTP status that is not 2xx. */
+/** An HTTP response with a non-2xx status. */
 export class ResponseError extends Error {
   override readonly name = 'ResponseError';
   readonly status: number;
@@ -92,10 +92,10 @@ export class ResponseError extends Error {
 /** An operation that a client is about to invoke. */
 export type Invocation = Pick<Operation, 'f' | 'key' | 'value'>;
 
-/** The outcome of an operation. `fail` means that it certainly had no effect, and `info` that it may have happened or may still happen. */
+/** The outcome of an operation. `fail` means that it definitely had no effect. `info` means that it may have taken effect, or may still do so. */
 export type Completion = Pick<Operation, 'value' | 'error'> & { readonly type: 'ok' | 'fail' | 'info' };
 
-/** A client of one node for any workload. It wraps a typed client of the system (typed-clients.ts). */
+/** A workload-independent client for one node. It wraps one of the system's typed clients (typed-clients.ts). */
 export interface Client {
   /** Performs an operation. Calls `done` once with the outcome, but never before `invoke` has returned. */
   invoke(invocation: Invocation, done: (completion: Completion) => void): void;
@@ -103,14 +103,14 @@ export interface Client {
 }
 
 /**
- * Thrown by clients if an operation certainly had no effect, because it was refused or never sent. After any other error the operation may
- * have happened.
+ * Thrown by a client when an operation definitely had no effect, because it was refused or never sent. After any other error, the operation may have
+ * taken effect.
  */
 export class Refused extends Error {
   override readonly name = 'Refused';
   /**
-   * A stable name that reports group by, such as `serialization-failure`. The code `declined` means that a healthy system had a reason, such
-   * as an account without money, and does not count as missing progress.
+   * A stable name by which reports group errors, such as `serialization-failure`. The code `declined` means that a healthy system refused for a
+   * legitimate reason, such as insufficient funds. It does not count as a lack of progress.
    */
   readonly code: string;
 
@@ -120,13 +120,13 @@ export class Refused extends Error {
   }
 }
 
-/** Whether an error is a `Refused`. Compares the name of the class, because a user's module may have loaded another copy of this package. */
+/** Whether an error is a `Refused`. Compares the class name, because a user's module may have loaded another copy of this package. */
 export function isRefused(error: unknown): error is Refused {
   return error instanceof Error && error.name === 'Refused';
 }
 
-/** The error code of a client in another language whose program has ended. Everything that it held is lost, such as locks. */
+/** The error code used when an external client program has exited. Everything the client held, such as locks, is lost. */
 export const programEnded = 'client-ended';
 
-/** The nodes with a client in another language whose program is still starting. Time-outs during the start are not blamed on the tested system. */
+/** The nodes for which an external client program is still starting. Timeouts during startup are not blamed on the system under test. */
 export const startingPrograms = new WeakSet<TestedNode>();

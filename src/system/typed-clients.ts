@@ -1,8 +1,8 @@
 import type { Scalar } from '../base/value-checks.ts';
 
 /**
- * The type of client that each workload uses. Every client of a run opens one such typed client, and closes it in the end. A method throws
- * `Refused` if the operation certainly had no effect. After any other error, the outcome of the operation is unknown.
+ * The client type that each workload uses. Every client in a run opens one such typed client and closes it when done. A method throws `Refused` if
+ * the operation definitely had no effect. After any other error, the operation's outcome is unknown.
  */
 export interface TypedClients {
   readonly broadcast: BroadcastClient;
@@ -23,39 +23,37 @@ export interface ClosableClient {
   close?(): Promise<void> | void;
 }
 
-/** A client of a broadcast service, whose nodes all deliver the same unique messages in the same order. */
+/** A client for a broadcast service in which all nodes deliver the same unique messages in the same order. */
 export interface BroadcastClient extends ClosableClient {
-  /** Resolves to the message's position in the order, from 1, once it is certain that all nodes will deliver the message. */
+  /** Resolves to the message's one-based position in the order, once all nodes are guaranteed to deliver the message. */
   broadcast(message: string): Promise<number>;
-  /** The messages that this node has delivered, beginning at the position `from`. `boot` is the number of times that the node was started. */
+  /** Resolves to the messages that this node has delivered, starting at position `from`. `boot` is the number of times the node has started. */
   deliveries(from: number): Promise<{ readonly boot: number; readonly messages: readonly string[] }>;
 }
 
-/** A client of a broadcast service with sessions. A message in a session is delivered exactly once, even if it is sent again. */
+/** A client for a broadcast service with sessions. A message in a session is delivered exactly once, even if it is resent. */
 export interface SessionClient extends BroadcastClient {
-  /** Resolves to the name of a new session. Clients of all nodes may use it. */
+  /** Resolves to the name of a new session, which clients of any node may use. */
   openSession(): Promise<string | number>;
   /**
-   * Like `broadcast`, for the message with this number in the session, from 1. If the outcome is unknown, the same message is sent again with
-   * the same number, possibly through another node. At most three messages of a session are under way. Messages up to the number
-   * `acknowledged` are not sent again.
+   * Like `broadcast`, but within a session. `number` is the message's one-based sequence number in the session. If the outcome is unknown, the
+   * message is resent with the same number, possibly through another node. At most three messages per session are in flight. Messages numbered up to
+   * `acknowledged` are never resent.
    */
   send(message: string, session: string | number, number: number, acknowledged: number): Promise<number>;
 }
 
-/** Linearizable registers by key. A register that was never written holds null. */
+/** Linearizable registers, addressed by key. A register that has never been written holds null. */
 export interface RegisterClient extends ClosableClient {
   read(key: string): Promise<number | null>;
   write(key: string, value: number): Promise<unknown>;
-  /**
-   * Replaces `from` by `to`. Resolves to false if the register held another value. Without this method the workload only reads and writes.
-   */
+  /** Replaces `from` with `to`. Resolves to false if the register held a different value. Without this method, the workload only reads and writes. */
   cas?(key: string, from: number, to: number): Promise<boolean>;
 }
 
 /** Transactions on lists: `['append', key, value]` and `['r', key, null]`. */
 export interface ListClient extends ClosableClient {
-  /** Resolves to the same operations with the lists that were read. A missing list is null or empty. */
+  /** Resolves to the same operations, with each read's list filled in. A missing list is null or empty. */
   transact(operations: readonly ListOperation[]): Promise<readonly ListOperation[]>;
 }
 
@@ -64,11 +62,11 @@ export type ListOperation =
   | readonly ['r', key: string, list: readonly Scalar[] | null];
 
 /**
- * Transactions on registers: `['w', key, value]` and `['r', key, null]`. A register that was never written holds null. The
- * workloads `rw-register` and `long-fork` use it.
+ * Transactions on registers: `['w', key, value]` and `['r', key, null]`. A register that has never been written holds null. Used by the `rw-register`
+ * and `long-fork` workloads.
  */
 export interface TransactionClient extends ClosableClient {
-  /** Resolves to the same operations with the values that were read. */
+  /** Resolves to the same operations, with each read's value filled in. */
   transact(operations: readonly RegisterOperation[]): Promise<readonly RegisterOperation[]>;
 }
 
@@ -76,11 +74,12 @@ export type RegisterOperation =
   | readonly ['w', key: string, value: number]
   | readonly ['r', key: string, value: number | null];
 
-/** Requests with a key that nobody has used before, such as orders. A service may retry them, but each must take effect exactly once. */
+/** Requests that each have a unique key, such as orders. A service may retry a request, but it must take effect exactly once. */
 export interface KeyedRequestClient extends ClosableClient {
   request(key: string): Promise<unknown>;
   /**
-   * The keys of all requests that took effect. A key appears twice if its request took effect twice. Keys that the workload has not used are ignored.
+   * Resolves to the keys of all requests that took effect. A key appears twice if its request took effect twice. Keys that the workload has not used
+   * are ignored.
    */
   effects(): Promise<readonly string[]>;
 }
@@ -88,36 +87,36 @@ export interface KeyedRequestClient extends ClosableClient {
 /** Sets to which unique elements are added. */
 export interface SetClient extends ClosableClient {
   add(set: string, element: number): Promise<unknown>;
-  /** All elements. Null or empty if nothing was added yet. */
+  /** Resolves to all elements of the set. The result is null or empty if nothing has been added yet. */
   read(set: string): Promise<readonly number[] | null>;
 }
 
-/** Counters that begin at 0. */
+/** Counters that start at 0. */
 export interface CounterClient extends ClosableClient {
   /** Adds an amount, which may be negative. */
   add(counter: string, amount: number): Promise<unknown>;
   read(counter: string): Promise<number>;
 }
 
-/** A queue of unique elements, in any order. */
+/** A queue of unique elements, which may be dequeued in any order. */
 export interface QueueClient extends ClosableClient {
   enqueue(element: number): Promise<unknown>;
   /**
-   * Removes an element and returns it, or null if there is none. `attempt` identifies the request. If the outcome stays unknown, the request is
-   * repeated in the end with the same `attempt`, and a queue that supports this (SQS has `ReceiveRequestAttemptId`) repeats its answer. Other queues
-   * ignore `attempt`. Then the element may be missing, and the verdict may be unknown.
+   * Removes and returns an element, or returns null if the queue is empty. `attempt` identifies the request. If the outcome remains unknown, the
+   * request is retried at the end of the run with the same `attempt`. A queue that supports this, as SQS does with `ReceiveRequestAttemptId`, returns
+   * the same response again. Other queues ignore `attempt`, in which case the element may go missing and the verdict may be unknown.
    */
   dequeue(attempt: string): Promise<number | null>;
 }
 
 /**
- * Accounts of any names and balances. If there are none at first, the workload uses `a1` to `a8`, which begin at 0 and may become negative. Throw
- * `new Refused('...', 'declined')` for a transfer without enough money.
+ * Accounts with arbitrary names and balances. If no accounts exist initially, the workload uses `a1` to `a8`, which start at 0 and may go negative.
+ * Throw `new Refused('...', 'declined')` if there are insufficient funds for a transfer.
  */
 export interface BankClient extends ClosableClient {
   /** Moves money from one account to another atomically. */
   transfer(from: string, to: string, amount: number): Promise<unknown>;
-  /** The balances of all accounts at one moment. Accounts without transfers may be missing. */
+  /** Resolves to the balances of all accounts at a single point in time. Accounts with no transfers may be omitted. */
   read(): Promise<Readonly<Record<string, number>>>;
 }
 
@@ -127,8 +126,8 @@ export interface IdClient extends ClosableClient {
 }
 
 /**
- * Locks that only one owner may hold at a time. Each attempt to acquire a lock has a unique owner, and the same client releases the lock. The
- * workloads `lock` and `lock-set` use it.
+ * Locks that only one owner may hold at a time. Each attempt to acquire a lock uses a unique owner, and the client that acquires a lock also releases
+ * it. Used by the `lock` and `lock-set` workloads.
  */
 export interface LockClient extends ClosableClient {
   /** Resolves to whether the owner has acquired the lock. May wait until the lock is free. */

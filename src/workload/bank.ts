@@ -16,7 +16,7 @@ export const bank: Workload<BankClient> = {
   name: 'bank',
   summary: 'transfers money between accounts and reads all balances; judged by whether every read has the same total',
   start: () => {
-    /** The accounts between which money is moved, with their first balances. Null until a read has shown those that are there. */
+    /** The accounts used for transfers, with their initial balances. Null until a read has revealed which accounts exist. */
     let accounts: Balances | null = null;
     const read = () => ({ f: 'read' });
     const transfer: OperationGenerator = ({ random }) => {
@@ -52,10 +52,10 @@ export const bank: Workload<BankClient> = {
 
 type Balances = ReadonlyMap<string, number>;
 
-/** The accounts that the workload uses if the system has none. They begin at zero, so that they need not be created first. */
+/** The accounts that the workload uses if the system has none. They start at zero, so they do not need to be created first. */
 const madeUp: Balances = new Map(['a1', 'a2', 'a3', 'a4', 'a5', 'a6', 'a7', 'a8'].map((name) => [name, 0]));
 
-/** The balances of a read if the system has its own accounts. Null if there are too few for a transfer. */
+/** Returns the balances from a read if the system has its own accounts. Returns null if it has too few for a transfer. */
 function existing(balances: unknown): Balances | null {
   if (!isRecord(balances)) return null;
   const names = Object.keys(balances);
@@ -64,8 +64,8 @@ function existing(balances: unknown): Balances | null {
 }
 
 /**
- * The largest amount that is moved from an account with this first balance. Different sums show which transfers were made, also if many have an
- * unknown outcome. Small parts of a balance last for many transfers.
+ * Returns the largest amount to transfer from an account with this initial balance. Varying the amounts reveals which transfers took effect, even if
+ * many have unknown outcomes. Keeping them small makes the balance last for many transfers.
  */
 function mostMoved(balance = 0): number {
   return Math.max(5, Math.floor(balance / 20));

@@ -27,7 +27,10 @@ export const broadcast: Workload<BroadcastClient> = {
 
 const finalReadPauseMs = 100;
 
-/** The position at which the next read of a node's deliveries begins. It is 1 after a restart, to check that the node repeats what it delivered. */
+/**
+ * The position at which the next read of a node's deliveries starts. It resets to 1 after a restart, to check that the node redelivers the same
+ * messages.
+ */
 interface ReadCursor {
   boot: number;
   next: number;
@@ -39,8 +42,8 @@ class BroadcastRun implements WorkloadRun {
   readonly #cursors = new Map<string, ReadCursor>();
   #messages = 0;
   /**
-   * The highest position of the probe messages that were acknowledged at the end of the run. Every node must deliver all messages up to this
-   * position. Null if no probe succeeded.
+   * The highest position of any probe message acknowledged at the end of the run. Every node must deliver all messages up to this position. Null if
+   * no probe succeeded.
    */
   #probed: number | null = null;
 
@@ -58,9 +61,9 @@ class BroadcastRun implements WorkloadRun {
   }
 
   /**
-   * Broadcasts probe messages, then reads every node up to the last of them. The probe comes after all acknowledged messages, so a node
-   * that has delivered the probe must have delivered them too. Only reads beyond it are marked as final; the checker reports messages
-   * missing there as lost.
+   * Broadcasts probe messages, then reads from every node up to the last probe. That probe is ordered after all acknowledged messages, so a node that
+   * has delivered it must have delivered them too. Only reads past the probe are marked as final. The checker reports messages that are still missing
+   * at a final read as lost.
    */
   async settle(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<void> {
     for (;;) {
@@ -69,7 +72,7 @@ class BroadcastRun implements WorkloadRun {
         if (type === 'ok') this.#probed = Math.max(this.#probed ?? 0, (value as BroadcastValue).position);
       }
       if (this.#probed !== null || deadline.isOver()) break;
-      // Without this pause, nodes that refuse immediately would get thousands of requests per second.
+      // Without this pause, nodes that refuse immediately would receive thousands of requests per second.
       await sleep(this.#context.clock, finalReadPauseMs);
     }
     await Promise.all(nodes.map((node) => this.#readToEnd(node, perform, deadline)));
@@ -82,7 +85,7 @@ class BroadcastRun implements WorkloadRun {
       const hasAll = probed !== null && before > probed;
       const { type, value } = await perform(node, this.#read(node, hasAll));
       const isEmpty = type === 'ok' && (value as DeliveriesValue).messages.length === 0;
-      // Without a successful probe, nobody knows when a node has delivered everything. An empty read then counts as the end.
+      // Without a successful probe, there is no way to tell when a node has delivered everything, so treat an empty read as the end.
       if ((isEmpty && (hasAll || probed === null)) || deadline.isOver()) return;
       if (this.#cursor(node).next === before) await sleep(this.#context.clock, finalReadPauseMs);
     }
@@ -96,7 +99,7 @@ class BroadcastRun implements WorkloadRun {
   #advance(read: DeliveriesValue): void {
     const cursor = this.#cursor(read.node);
     if (read.boot > cursor.boot) {
-      // The node was restarted. Its deliveries are read again from position 1, and the checker compares them with the earlier ones.
+      // The node has restarted. Reread its deliveries from position 1, so that the checker can compare them with the earlier ones.
       cursor.next = cursor.boot === 0 ? read.from + read.messages.length : 1;
       cursor.boot = read.boot;
     } else if (read.boot === cursor.boot && read.from <= cursor.next) {

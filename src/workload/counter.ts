@@ -10,7 +10,7 @@ import type { Workload } from './workload.ts';
 export const counter: Workload<CounterClient> = {
   name: 'counter',
   summary: 'adds to counters and reads them; judged by whether each read lies within what may have been added',
-  // Each key gets few operations, because an addition with an unknown outcome makes all later reads of its key less conclusive.
+  // Each key gets only a few operations, because an addition with an unknown outcome makes all later reads of that key less conclusive.
   start: (context) => perKey(context, { atATime: 4, operations: 100 }, oneCounter),
   operations: {
     add: async (client, amount: number, { key }) => void (await client.add(key, amount)),

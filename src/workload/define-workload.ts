@@ -3,7 +3,7 @@ import { foundText, isRecord } from '../base/value-checks.ts';
 import { aFunction, aName, functions, type Shape, text, texts, wrongFields } from '../system/define-system.ts';
 import type { Workload } from './workload.ts';
 
-/** Defines a workload for `raft-chaos run --workload FILE`. Throws a UsageError that lists all mistakes. */
+/** Defines a workload for `raft-chaos run --workload FILE`. Throws a UsageError that lists every problem in the definition. */
 export function defineWorkload<Typed extends object>(workload: Workload<Typed>): Workload<Typed> {
   const wrong = wrongInWorkload(workload);
   if (wrong.length === 0) return workload;

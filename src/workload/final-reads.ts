@@ -4,7 +4,7 @@ import type { FinalRead, Perform, WorkloadRun } from './workload.ts';
 
 const pauseMs = 100;
 
-/** Finishes the workload after all faults are healed: calls `settle`, then repeats each final read until it succeeds or time is up. */
+/** Finishes the workload after all faults are healed. Calls `settle`, then retries each final read until it succeeds or the deadline passes. */
 export async function finishWorkload(
   run: WorkloadRun,
   { nodes, clock }: { readonly nodes: readonly string[]; readonly clock: Clock },
@@ -13,7 +13,7 @@ export async function finishWorkload(
 ): Promise<void> {
   if (nodes.length === 0) return;
   await run.settle?.(perform, deadline, nodes);
-  // Failed reads are repeated after all others have been tried.
+  // Failed reads are retried only after all other reads have been attempted.
   for (let left = run.finalReads?.(nodes) ?? []; left.length > 0; await sleep(clock, pauseMs)) {
     const failed: FinalRead[] = [];
     for (const read of left) {

@@ -1,10 +1,7 @@
 import { assert } from '../base/assert.ts';
 import type { IdleClient, OperationGenerator } from './workload.ts';
 
-/**
- * Functions that combine generators of operations, as in Jepsen. Each keeps the state of one run, so create them in the workload's
- * `start`.
- */
+/** Combinators for operation generators, as in Jepsen. The resulting generators hold per-run state, so create them in the workload's `start`. */
 
 /** Picks a generator at random by weight: `mix([4, add], [1, read])` adds four times as often as it reads. */
 export function mix(
@@ -50,7 +47,7 @@ function firstOf(parts: readonly Part[], client: IdleClient): ReturnType<Operati
   return 'later';
 }
 
-/** Ends the generator after this number of operations. */
+/** Ends the generator after the given number of operations. */
 export function limit(operations: number, generator: OperationGenerator): OperationGenerator {
   let left = operations;
   return (client) => {
@@ -70,7 +67,7 @@ export function timeLimit(durationMs: number, generator: OperationGenerator): Op
   };
 }
 
-/** Makes operations `meanMs` apart on average, at random intervals between 0 and twice that. */
+/** Spaces operations `meanMs` apart on average, using random intervals between 0 and twice `meanMs`. */
 export function stagger(meanMs: number, generator: OperationGenerator): OperationGenerator {
   let nextMs: number | null = null;
   return (client) => {
@@ -78,14 +75,14 @@ export function stagger(meanMs: number, generator: OperationGenerator): Operatio
     nextMs ??= elapsedMs;
     if (elapsedMs < nextMs) return 'later';
     const drawn = generator(client);
-    // The next time follows from the planned time and not from the current one, because calls come a little late. The maximum prevents a burst after
-    // a pause of the load.
+    // Schedule from the planned time rather than the current time, because calls arrive slightly late. Clamping to the current time prevents a burst
+    // after a pause in the load.
     if (typeof drawn === 'object') nextMs = Math.max(nextMs + 2 * meanMs * random.fraction(), elapsedMs);
     return drawn;
   };
 }
 
-/** Runs generators one after the other. Each starts when the previous one has ended and all its operations have completed. */
+/** Runs generators in sequence. Each starts once the previous one has ended and all of its operations have completed. */
 export function phases(...generators: readonly OperationGenerator[]): OperationGenerator {
   let current = 0;
   let isEnding = false;

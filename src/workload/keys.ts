@@ -5,13 +5,16 @@ type KeyContext = Pick<WorkloadContext, 'random' | 'keyPrefix'>;
 
 export interface Key {
   readonly name: string;
-  /** The number of times that the key was chosen for an operation, from 1. */
+  /** The number of times the key has been chosen for an operation, starting at 1. */
   drawn: number;
-  /** The last value written to this key. Values count up from 1, so that each read can be matched with one write. */
+  /** The last value written to this key. Values count up from 1, so that each read can be traced to a unique write. */
   lastValue: number;
 }
 
-/** A small set of keys in use: `k1`, `k2` and so on, after the prefix of the run. A key that was used often enough is replaced by a new one. */
+/**
+ * A small set of active keys, named `k1`, `k2` and so on, each with the run's prefix. Once a key has been used often enough, it is replaced with a
+ * new one.
+ */
 export class Keys {
   readonly #random: Random;
   readonly #prefix: string;
@@ -30,7 +33,7 @@ export class Keys {
     return this.#inUse.map(({ name }) => name);
   }
 
-  /** The names of all keys so far, oldest first. They include the keys that were replaced. */
+  /** The names of all keys created so far, including replaced keys, oldest first. */
   get names(): string[] {
     return Array.from({ length: this.#made }, (_, place) => this.#name(place + 1));
   }

@@ -8,11 +8,11 @@ import { holdMs, LockRun, lock, withoutGone } from './lock.ts';
 import type { Workload } from './workload.ts';
 
 /**
- * Jepsen's lock-set workload. Each owner of a lock reads a set and writes it back with one more element before releasing the lock. Two
- * owners at the same time would lose an element.
+ * Jepsen's lock-set workload. While holding a lock, each owner reads a set and writes it back with one more element. If two owners held the lock at
+ * once, an element would be lost.
  *
- * The set exists only in the harness, so any lock service can be tested. It is reconstructed from the times at which owners acquire and
- * release the lock.
+ * The set exists only in the harness, so any lock service can be tested. The set's contents are reconstructed from the times at which owners acquire
+ * and release the lock.
  */
 export const lockSet: Workload<LockClient> = {
   name: 'lock-set',
@@ -24,14 +24,16 @@ export const lockSet: Workload<LockClient> = {
   checkers: { ...lock.checkers, 'lost-updates': (history) => checkLostUpdates(withoutGone(history)) },
 };
 
-/** The times in milliseconds for which every fourth lock is held, in turn. The longest one exceeds most leases. */
+/** The hold times, in milliseconds, used in rotation for every fourth acquisition. The longest exceeds most leases. */
 const longHoldsMs = [1000, 3000, 7000, 15_000];
 
 function holdMsOf(acquired: number): number {
   return acquired % 4 === 0 ? present(longHoldsMs[(acquired / 4) % 4], 'a time') : holdMs;
 }
 
-/** The state of a set that a lock protects: all writes so far, and for each owner its read and the number of writes before that read. */
+/**
+ * The state of a lock-protected set. `writes` lists all writes so far. `reads` maps each owner to its read and the number of writes that preceded it.
+ */
 interface GuardedSet {
   readonly writes: Operation[];
   readonly reads: Map<unknown, { readonly operation: Operation; readonly writes: number }>;

@@ -6,7 +6,7 @@ import { type ObjectRun, perKey } from './per-key.ts';
 import { kinds, resultOf } from './results.ts';
 import type { IdleClient, OperationGenerator, Workload, WorkloadContext, WorkloadRun } from './workload.ts';
 
-/** The minimum time for which a lock is held, in milliseconds. It is long enough for a faulty service to grant the lock to a second client. */
+/** The minimum time a lock is held, in milliseconds. It is long enough for a faulty service to grant the lock to a second client. */
 export const holdMs = 200;
 
 export const lock: Workload<LockClient> = {
@@ -27,8 +27,8 @@ export const lock: Workload<LockClient> = {
 };
 
 /**
- * Returns the history with an unknown outcome for each `acquire` of a client that has ended. It is unknown when the service releases the locks of
- * such a client.
+ * Returns the history with each `acquire` by a terminated client marked as having an unknown outcome. There is no way to tell when the service
+ * releases such a client's locks.
  */
 export function withoutGone(history: readonly Operation[]): readonly Operation[] {
   const gone = ownersGone(history);
@@ -38,7 +38,7 @@ export function withoutGone(history: readonly Operation[]): readonly Operation[]
   });
 }
 
-/** Owners whose client has ended: its program died, or it was closed without a release in the history. */
+/** Returns the owners whose client has terminated, either because its program died or because it was closed with no release in the history. */
 function ownersGone(history: readonly Operation[]): ReadonlySet<unknown> {
   const gone = new Set<unknown>();
   const processes = new Map<unknown, Operation['process']>();
@@ -55,27 +55,24 @@ function ownersGone(history: readonly Operation[]): ReadonlySet<unknown> {
 interface Held {
   readonly key: string;
   readonly owner: string;
-  /** The time until which the owner keeps the lock, in nanoseconds on the clock of the run. */
+  /** The time until which the owner holds the lock, in nanoseconds on the run's clock. */
   readonly untilNs: number;
 }
 
 /**
- * One run of a workload with locks. All clients compete for a few locks. A client holds at most one lock and releases it with its next operation.
- * Otherwise a client closed after an unknown outcome could lose other locks, since some systems release all locks of a closed client.
+ * One run of a lock workload. All clients compete for a few locks. A client holds at most one lock and releases it with its next operation.
+ * Otherwise, closing a client after an unknown outcome could drop its other locks, since some systems release all of a client's locks when it closes.
  */
 export class LockRun implements WorkloadRun {
   readonly #context: WorkloadContext;
   readonly #locks: WorkloadRun;
   readonly #holdMsOf: (acquired: number) => number;
-  /** The locks currently held, by the number of the client. */
+  /** The locks currently held, keyed by client number. */
   readonly #held = new Map<number, Held>();
   #owners = 0;
   #acquired = 0;
 
-  /**
-   * `holdMsOf` returns the time for which a lock is held, in milliseconds. Its argument is the number of locks that were acquired so far in this
-   * run.
-   */
+  /** `holdMsOf` returns how long to hold a lock, in milliseconds, given the number of acquisitions so far in this run. */
   constructor(context: WorkloadContext, holdMsOf: (acquired: number) => number) {
     this.#context = context;
     this.#holdMsOf = holdMsOf;
@@ -108,7 +105,9 @@ export class LockRun implements WorkloadRun {
     } else if (completion.type === 'info' || (f === 'release' && completion.type === 'ok')) this.#held.delete(client);
   }
 
-  /** The workload of one lock. After an unknown outcome, the lock may never be released. It is abandoned once a client cannot acquire it. */
+  /**
+   * The workload for a single lock. After an unknown outcome, the lock might never be released, so it is abandoned once a client fails to acquire it.
+   */
   #oneLock(lock: string): ObjectRun {
     let isInDoubt = false;
     let isOver = false;

@@ -5,19 +5,16 @@ import { Keys } from './keys.ts';
 import type { IdleClient, OperationGenerator, WorkloadContext, WorkloadRun } from './workload.ts';
 
 export interface KeyOptions {
-  /** The number of keys that clients use at the same time. */
+  /** The number of keys in use at any one time. */
   readonly atATime: number;
-  /** The number of operations after which a key is replaced by a new one. A key is also replaced when its generator ends. */
+  /** The number of operations after which a key is replaced with a new one. A key is also replaced when its generator ends. */
   readonly operations: number;
 }
 
-/** The workload of a single object, such as one register. */
+/** The workload for a single object, such as one register. */
 export type ObjectRun = Omit<WorkloadRun, 'settle'>;
 
-/**
- * Reads every key on two nodes, and the keys still in use on all nodes. A read on a second node can confirm a value that only the first node has
- * shown.
- */
+/** Runs a single-object workload on a rotating set of independent keys. `start` creates the workload for each key. */
 export function perKey(
   context: WorkloadContext,
   { atATime, operations }: KeyOptions,
@@ -37,7 +34,7 @@ export function perKey(
     }
     return 'later';
   };
-  // All objects are of the same kind, so any of them shows whether there are clients that only read.
+  // All objects are of the same kind, so any one of them determines whether the workload has read-only clients.
   const hasReads = keys.namesInUse.some((key) => objectOf(key).nextRead !== undefined);
   return {
     next: (client) => draw(client, 'next'),
@@ -48,8 +45,8 @@ export function perKey(
     },
     completed: (invocation, completion, client) =>
       objectOf(String(invocation.key)).completed?.(invocation, completion, client),
-    // Reads every key on two nodes, and the keys still in use on all nodes. The second read can confirm a value that only the first one
-    // has shown.
+    // Reads every key on two nodes, and reads the keys still in use on all nodes. The second read can confirm a value that only the first read
+    // returned.
     finalReads: (nodes) => {
       const inUse = keys.namesInUse;
       return keys.names.flatMap((key, place) => {

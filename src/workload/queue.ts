@@ -34,7 +34,7 @@ class QueueRun implements WorkloadRun {
   readonly next: WorkloadRun['next'] = mix([1, () => this.probe()], [1, () => this.#dequeue()]);
   #elements = 0;
   #attempts = 0;
-  /** Dequeues with an unknown outcome, by attempt. Each may have removed an element that no client has seen. */
+  /** Dequeue operations with an unknown outcome, keyed by attempt. Each may have removed an element that no client has seen. */
   readonly #unknown = new Map<string, Invocation>();
 
   constructor(context: WorkloadContext) {
@@ -52,7 +52,7 @@ class QueueRun implements WorkloadRun {
     else if (type === 'ok') this.#unknown.delete(attempt);
   }
 
-  /** Repeats dequeues with an unknown outcome until they succeed, and empties the queue on every node. */
+  /** Retries each dequeue with an unknown outcome until it succeeds, and drains the queue on every node. */
   async settle(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<void> {
     const { clock, random } = this.#context;
     while (!deadline.isOver()) {
@@ -63,7 +63,7 @@ class QueueRun implements WorkloadRun {
     }
   }
 
-  /** Removes elements through this node until the queue is empty. Resolves to true if there were none. */
+  /** Drains the queue through this node. Resolves to true if the queue was already empty. */
   async #empty(node: string, perform: Perform, deadline: Deadline): Promise<boolean> {
     for (let taken = 0; !deadline.isOver(); taken++) {
       const { type, value } = await perform(node, this.#dequeue());
@@ -78,7 +78,10 @@ class QueueRun implements WorkloadRun {
   }
 }
 
-/** Judges the history of a queue. Only an emptied queue proves a loss, so the verdict is "unknown" instead of "valid" if the run ended earlier. */
+/**
+ * Judges a queue history. Lost elements can be detected only once the queue is drained, so the verdict is "unknown" instead of "valid" if the run
+ * ended before that.
+ */
 function judge(history: readonly Operation[], options: QueueOptions): CheckerResult {
   const lastEnqueue = history.findLast(({ f, type }) => f === 'enqueue' && type === 'ok')?.index ?? -1;
   const wasEmptied = clientPairs(history).some(

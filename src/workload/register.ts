@@ -8,12 +8,12 @@ import { type ObjectRun, perKey } from './per-key.ts';
 import { kinds, resultOf } from './results.ts';
 import type { OperationGenerator, Workload } from './workload.ts';
 
-/** Reads, writes and compares-and-sets a few registers. Each register is eventually replaced by a new one. */
+/** Performs reads, writes and compare-and-set operations on a few registers. Each register is eventually replaced with a new one. */
 export const register: Workload<RegisterClient> = {
   name: 'register',
   summary: 'reads, writes and compare-and-sets keys of a replicated map; judged by whether each key is linearizable',
-  // The number of operations for each key is small enough to judge a key with unknown outcomes quickly, and large enough to use it for longer than a
-  // fault lasts.
+  // The number of operations per key is small enough that a key with unknown outcomes can be judged quickly, and large enough that a key outlasts a
+  // fault.
   start: (context) => {
     const cas = { isOffered: true };
     return perKey(context, { atATime: 5, operations: 200 }, () => oneRegister(cas));
@@ -33,7 +33,7 @@ export const register: Workload<RegisterClient> = {
   },
 };
 
-/** Tests systems that need not be linearizable. A client must still never see an older value than it has read or written before. */
+/** Tests systems that need not be linearizable. Even so, a client must never see a value older than one it has already read or written. */
 export const sessionGuarantees: Workload<RegisterClient> = {
   name: 'session-guarantees',
   summary:
@@ -45,8 +45,8 @@ export const sessionGuarantees: Workload<RegisterClient> = {
 };
 
 /**
- * The workload of one register. Every value is written once, so that each read can be matched with one write. `cas` says whether the clients
- * support compare-and-set. If it is null, the workload only reads and writes.
+ * The workload for a single register. Each value is written only once, so that every read can be traced to a unique write. `cas` tracks whether the
+ * clients support compare-and-set. If `cas` is null, the workload only reads and writes.
  */
 function oneRegister(cas: { isOffered: boolean } | null): ObjectRun {
   let last = 0;
@@ -54,7 +54,7 @@ function oneRegister(cas: { isOffered: boolean } | null): ObjectRun {
   const write = () => ({ f: 'write', value: ++last });
   const compareAndSet: OperationGenerator = ({ random }) => {
     if (cas?.isOffered !== true) return 'over';
-    // The expected value is one of the last three, so that about half of these operations fail. Failures also tell the checker something.
+    // Expect one of the last three values, so that about half of these operations fail. Failures also give the checker information.
     const from = Math.max(1, last - random.integer(0, 2));
     return { f: 'cas', value: [from, ++last] };
   };

@@ -11,7 +11,7 @@ export const requests: Workload<KeyedRequestClient> = {
   name: 'requests',
   summary:
     'makes requests with unique keys, and reads which took effect; each must do so exactly once, however often it was retried',
-  // A read returns the requests of one group only, because the history would be too large otherwise.
+  // Each read returns only one group's requests, because the history would otherwise be too large.
   start: (context) => perKey(context, { atATime: 2, operations: 250 }, oneGroup),
   operations: {
     request: async (client, request: string) => void (await client.request(request)),

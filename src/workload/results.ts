@@ -1,12 +1,15 @@
 import { ChaosError } from '../base/errors.ts';
 import { foundText, isBoolean, isListOf, isNumber, isRecordOf, isText } from '../base/value-checks.ts';
 
-/** The error code for a client that returns a wrong type of result. Such an error ends the run, because no verdict would be about the system. */
+/**
+ * The error code used when a client returns a result of the wrong type. This error ends the run, because a verdict would say nothing about the system
+ * under test.
+ */
 export const wrongResultCode = 'wrong-result';
 
 type Kind = readonly [expected: string, is: (value: unknown) => boolean];
 
-/** The types of results that clients may return, with a description and a test for each. */
+/** The result types that clients may return, each with a description and a predicate. */
 export const kinds = {
   number: ['a number', isNumber],
   numberOrNull: ['a number or null', (value) => value === null || isNumber(value)],
@@ -17,7 +20,7 @@ export const kinds = {
   id: ['a text or a number', (value) => isText(value) || isNumber(value)],
 } satisfies Readonly<Record<string, Kind>>;
 
-/** Checks a client's result. Drivers often return numbers as texts, which would look like values that nobody wrote. */
+/** Validates a client's result. Drivers often return numbers as strings, which would look like values that were never written. */
 export function resultOf<T>(method: string, value: T, [expected, is]: Kind): T {
   if (is(value)) return value;
   const found = `the client's ${method} returned ${foundText(value)}, but ${expected} is expected`;
@@ -26,7 +29,7 @@ export function resultOf<T>(method: string, value: T, [expected, is]: Kind): T {
 
 type Part = readonly [f: string, key: string, value: unknown];
 
-/** Checks the result of a transaction: it must have the same operations as the request, with the results of the reads. */
+/** Validates a transaction's result. It must contain the same operations as the request, with the read results filled in. */
 export function transactionResult<T extends Part>(asked: readonly Part[], result: readonly T[], hasLists: boolean) {
   const isValue = hasLists ? kinds.numbers[1] : isNumber;
   const isPart = (part: unknown, place: number): boolean => {

@@ -8,8 +8,8 @@ import { mix } from './generators.ts';
 import type { Perform, Workload, WorkloadContext, WorkloadRun } from './workload.ts';
 
 /**
- * Sends half of the messages as the workload `broadcast` does, and the others in sessions. A message in a session is repeated until it is
- * acknowledged, and must still be delivered only once.
+ * Sends half of the messages in the same way as the `broadcast` workload, and the other half in sessions. A session message is resent until it is
+ * acknowledged, but must be delivered only once.
  */
 export const sessions: Workload<SessionClient> = {
   name: 'sessions',
@@ -27,40 +27,40 @@ export const sessions: Workload<SessionClient> = {
   checkers: { 'total-order': checkTotalOrder },
 };
 
-/** One attempt to send a message, which is the value of a `send` operation. */
+/** One attempt to send a message. This is the value of a `send` operation. */
 interface Attempt {
   readonly message: string;
   readonly session: string | number;
   readonly number: number;
-  /** The message number up to which all messages of the session have been acknowledged. */
+  /** All of the session's messages up to this number have been acknowledged. */
   readonly acknowledged: number;
 }
 
 interface Session {
   readonly id: string | number;
-  /** The number of the last message in this session. 0 if none was sent. */
+  /** The number of the last message sent in this session, or 0 if none has been sent. */
   last: number;
-  /** Messages that are not acknowledged yet, by number. */
+  /** Unacknowledged messages, keyed by number. */
   readonly open: Map<number, { isUnderWay: boolean; failures: number }>;
 }
 
-/** The maximum number of messages that a session sends at the same time. As it is more than one, an old message may be repeated after newer ones. */
+/** The maximum number of in-flight messages per session. Allowing more than one means that an old message may be resent after newer ones. */
 const mostUnderWay = 3;
 
-/** The number of failures after which a message is given up. The system has then probably dropped the session without saying so. */
+/** The number of failures after which a message is abandoned. By that point, the system has probably dropped the session silently. */
 const mostFailures = 50;
 const expired = 'session-expired';
 
 /**
- * One run of the workload. Each client talks to its own node, and clients take turns with a session. So a message that is sent
- * again usually reaches another node, which must recognize it.
+ * One run of the workload. Each client talks to its own node, and clients take turns using a session. A resent message therefore usually reaches a
+ * different node, which must recognize it as a duplicate.
  */
 class SessionsRun implements WorkloadRun {
   readonly next: WorkloadRun['next'];
   readonly #context: WorkloadContext;
   readonly #plain: WorkloadRun;
   readonly #sessions = new Map<Session['id'], Session>();
-  /** Sessions that may send another message, the longest unused first. A session appears once for each message that it may still send. */
+  /** The sessions that may send another message, least recently used first. A session appears once for each additional message it may send. */
   readonly #idle: Session[] = [];
 
   constructor(context: WorkloadContext) {
@@ -90,7 +90,7 @@ class SessionsRun implements WorkloadRun {
     }
   }
 
-  /** Repeats messages until they are acknowledged, so that none has an unknown outcome. */
+  /** Resends messages until they are acknowledged, so that none is left with an unknown outcome. */
   async settle(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<void> {
     const { random } = this.#context;
     for (;;) {
@@ -109,7 +109,7 @@ class SessionsRun implements WorkloadRun {
     for (let count = 0; count < mostUnderWay; count++) this.#idle.push(session);
   }
 
-  /** Repeats an unacknowledged message of the session, or sends a new one. Opens a session if there is none to use. */
+  /** Resends one of the session's unacknowledged messages, or sends a new one. Opens a session if none is available. */
   #use(session: Session | undefined): Invocation {
     if (session === undefined) return { f: 'open-session' };
     const waiting = waitingIn(session);
@@ -120,7 +120,7 @@ class SessionsRun implements WorkloadRun {
   }
 }
 
-/** The number of an unacknowledged message that is not being sent at the moment. Null if there is none. */
+/** Returns the number of an unacknowledged message that is not in flight, or null if there is none. */
 function waitingIn({ open }: Session): number | null {
   for (const [number, { isUnderWay }] of open) if (!isUnderWay) return number;
   return null;

@@ -9,8 +9,8 @@ import { transactionResult } from './results.ts';
 import type { FinalRead, Workload, WorkloadContext, WorkloadRun } from './workload.ts';
 
 /**
- * Transactions that read lists and append to them. Every value is appended once, so a read shows the order of the appends. This is
- * Jepsen's workload of the same name, from which Elle infers dependencies.
+ * Transactions that read and append to lists. Each value is appended only once, so a read reveals the order of the appends. This is Jepsen's workload
+ * of the same name, from which Elle infers dependencies.
  */
 export const append: Workload<ListClient> = {
   name: 'append',
@@ -25,8 +25,8 @@ export const append: Workload<ListClient> = {
 };
 
 /**
- * Transactions that read and write registers. Every value is written once. Reads reveal less about the order of the writes than in the workload
- * `append`.
+ * Transactions that read and write registers. Each value is written only once. Reads reveal less about the write order than they do in the `append`
+ * workload.
  */
 export const rwRegister: Workload<TransactionClient> = {
   name: 'rw-register',
@@ -51,7 +51,7 @@ type Part = ListOperation | RegisterOperation;
 const keysAtATime = 4;
 const mostParts = 4;
 const shareOfReads = 0.5;
-/** The number of writes after which a key is replaced by a new one. Lists must stay short, because they are read often. */
+/** The number of writes after which a key is replaced with a new one. Lists must stay short because they are read often. */
 const writesPerKey = 40;
 const keysPerFinalRead = 8;
 
@@ -80,7 +80,7 @@ class TransactionRun implements WorkloadRun {
     return { f: 'txn', value: [this.#write(this.#keys.draw())] };
   }
 
-  /** Reads every key on every node, so that a node that lags behind does not make a write look lost. */
+  /** Reads every key on every node, so that a lagging node does not make a write look lost. */
   finalReads(nodes: readonly string[]): readonly FinalRead[] {
     return inGroups(this.#keys.names).flatMap((keys) => readAt(nodes, readOf(keys)));
   }

@@ -12,21 +12,21 @@ export interface TypedClientPorts {
   readonly node: string;
   readonly timeoutMs: number;
   readonly open: () => object | Promise<object>;
-  /** Whether the program of the client is still starting, for clients that are separate programs. */
+  /** Whether the client's program is still starting. Applies only to clients that run as separate programs. */
   readonly isStarting?: () => boolean;
-  /** The total time for which the machine has been too busy so far, in milliseconds. The time limits of operations are extended accordingly. */
+  /** The total time lost to machine overload so far, in milliseconds. Operation time limits are extended accordingly. */
   readonly lostMs?: () => number;
 }
 
-/** The number of operations that may time out while they wait for the same connection. After that, a new connection is opened. */
+/** The number of operations that may time out waiting for the same connection before a new connection is opened. */
 const mostWaits = 3;
 
 /**
- * Adapts a system's client, which uses promises, to the callbacks of the harness.
+ * Adapts a system's promise-based client to the harness's callback interface.
  *
- * The client is opened for its first operation. If that fails or takes longer than `timeoutMs`, the operation fails, because it was never
- * sent, and the next operation waits for the same connection. An operation that was sent but takes too long has an unknown outcome, even
- * if its promise settles later. On a busy machine the time limit is up to twice as long.
+ * The client is opened on its first operation. If opening fails or takes longer than `timeoutMs`, the operation fails because it was never sent.
+ * After a timeout, the next operation waits for the same connection. An operation that was sent but times out has an unknown outcome, even if its
+ * promise settles later. On a busy machine, the time limit is extended by up to a factor of two.
  */
 export function typedClient(
   workload: Workload,
@@ -71,13 +71,13 @@ export function typedClient(
       };
       const giveUp = (): void => settle({ type: isSent ? 'info' : 'fail', error: late() });
       timer = clock.setTimer(timeoutMs, () => {
-        // The time limit is extended if this process was delayed, because the answer may have arrived without being read yet.
+        // Extend the time limit if this process was delayed, because the response may have arrived but not been read yet.
         const lateMs = (clock.nowNs() - beginNs) / 1e6 - timeoutMs;
         const moreMs = Math.min(Math.max(lateMs, lostMs() - lostBeforeMs), timeoutMs);
         if (moreMs > 0) timer = clock.setTimer(moreMs, giveUp);
         else giveUp();
       });
-      // The promise comes from the clock, so that virtual time does not advance before the functions after it have run.
+      // Create the promise through the clock, so that virtual time does not advance until the chained callbacks have run.
       clock
         .promise<void>((resolve) => resolve())
         .then(opening)
@@ -103,7 +103,7 @@ async function ended(call: () => Promise<unknown>): Promise<Completion> {
   }
 }
 
-/** The message and the code of an error. The code comes from the database driver, if the driver gives one. The report groups errors by this code. */
+/** Extracts an error's message and code. The code comes from the database driver, if it provides one. The report groups errors by this code. */
 function errorOf(thrown: unknown): { readonly code: string; readonly message: string } {
   const { message } = isRefused(thrown) ? thrown : asChaosError(thrown, 'client');
   const code = (thrown as { readonly code?: unknown } | null)?.code;

@@ -11,14 +11,14 @@ import type { Completion, Invocation } from '../system/tested-node.ts';
  * src/system/typed-clients.ts or your own.
  */
 export interface Workload<Typed extends object = object> {
-  /** The name of the workload: letters, digits and hyphens. It is part of the path of a run's folder. */
+  /** The workload's name, which may contain letters, digits and hyphens. It appears in the run folder's path. */
   readonly name: string;
   readonly summary: string;
-  /** The name of the client in the system's definition, if it differs from the name of the workload. */
+  /** The name of the client in the system's definition, if it differs from the workload's name. */
   readonly client?: string;
   /** Creates the state of one run. */
   start(context: WorkloadContext): WorkloadRun;
-  /** The functions that perform operations with a client, by the name of the operation (`f`). */
+  /** The functions that perform operations with a client, keyed by operation name (`f`). */
   readonly operations: Readonly<Record<string, CallClient<Typed>>>;
   /** Consistency levels that systems can promise, strongest first. The first one is the default. */
   readonly promises?: readonly string[];
@@ -26,10 +26,10 @@ export interface Workload<Typed extends object = object> {
 }
 
 /**
- * Performs one operation with a client. Resolves to the value of the completion, or to undefined to keep the value of the invocation.
- * Rejects with `Refused` if the operation certainly had no effect.
+ * Performs one operation with a client. Resolves to the completion's value, or to undefined to keep the invocation's value. Rejects with `Refused` if
+ * the operation definitely had no effect.
  *
- * It is declared as a method, so that workloads can give `value` a more specific type.
+ * The type is declared as a method so that workloads can give `value` a more specific type.
  */
 export type CallClient<Typed> = {
   call(client: Typed, value: unknown, target: { readonly key: string; readonly node: string }): Promise<unknown>;
@@ -40,35 +40,35 @@ export type WorkloadChecker = (history: readonly Operation[], judging: Judging) 
 export interface Judging {
   /** The consistency that the system promises: one of the workload's `promises`. Undefined if the workload has none. */
   readonly promise: string | undefined;
-  /** The limits for the time and the memory that a checker may use for a search. */
+  /** The time and memory limits for a checker's search. */
   readonly budget: Budget;
-  /** Returns an option for `checkLinearizability` that makes several threads judge the keys. `model` is the name of the model. */
+  /** Returns a `checkLinearizability` option that judges keys in parallel on several threads. `model` is the model's name. */
   readonly sideBySide: (model: string) => NonNullable<LinearizabilityOptions['sideBySide']>;
 }
 
 export interface WorkloadContext {
-  /** The beginning of all key names, so that each run on a shared system has new keys. Empty for a new system. */
+  /** The prefix for all key names, which gives each run on a shared system its own keys. Empty for a fresh system. */
   readonly keyPrefix: string;
   readonly nodes: readonly string[];
   readonly clock: Clock;
-  /** Random numbers. The same seed gives the same operations. */
+  /** The source of randomness. The same seed produces the same operations. */
   readonly random: Random;
 }
 
 /** The state of a workload during one run. */
 export interface WorkloadRun {
-  /** Draws the next operation of a client. See generators.ts for functions that combine generators. */
+  /** Generates a client's next operation. See generators.ts for generator combinators. */
   next(client: IdleClient): ReturnType<OperationGenerator>;
-  /** Draws the next operation of a client that only reads. If this is missing, the run has no such clients. */
+  /** Generates the next operation for a read-only client. If this method is absent, the run has no read-only clients. */
   nextRead?(client: IdleClient): ReturnType<OperationGenerator>;
   /** Returns an operation that tests whether the system has recovered. It succeeds on this node only if the whole system works again. */
   probe(node: string): Invocation;
-  /** Called at the end of each operation, before it is recorded. `client` is the number of the client. */
+  /** Called when an operation completes, before the completion is recorded. `client` is the client number. */
   completed?(invocation: Invocation, completion: Completion, client: number): void;
   /**
-   * An operation that the client still has to perform on its current node, such as releasing a lock. During the load, `next` must return
-   * it, and the client stays with its node until then. After the load it is performed at once. If the client is closed first, it is
-   * recorded with an unknown outcome, since the service may perform it when the session ends.
+   * Returns an operation that the client must still perform on its current node, such as releasing a lock. While the load is running, `next` must
+   * eventually return this operation, and the client stays on its node until then. Once the load has ended, the operation is performed immediately.
+   * If the client is closed first, the operation is recorded with an unknown outcome, since the service may perform it when the session ends.
    */
   owed?(client: number): Invocation | undefined;
   /**
@@ -76,15 +76,15 @@ export interface WorkloadRun {
    * `nodes` lists the nodes that have recovered.
    */
   settle?(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<void>;
-  /** The reads at the end of the run that reveal lost writes. Each is repeated until it succeeds or time is up. */
+  /** Returns the reads performed at the end of the run to reveal lost writes. Each is retried until it succeeds or the deadline passes. */
   finalReads?(nodes: readonly string[]): readonly FinalRead[];
 }
 
-/** Draws a client's next operation. `later`: there is none now; `over`: there will be none for any client. */
+/** Generates a client's next operation. Returns `later` if none is available yet, or `over` if there will be no more operations for any client. */
 export type OperationGenerator = (client: IdleClient) => Invocation | 'later' | 'over';
 
 export interface IdleClient {
-  /** The number of the client, from 0. If there are at least as many clients as nodes, a client always uses the same node. */
+  /** The zero-based client number. If there are at least as many clients as nodes, each client always uses the same node. */
   readonly number: number;
   /** The node that receives the client's next operation. */
   readonly node: string;
@@ -99,5 +99,5 @@ export interface FinalRead {
   readonly invocation: Invocation;
 }
 
-/** Performs an operation on a node with an idle client, and records its invocation and completion. Resolves to the completion. */
+/** Uses an idle client to perform an operation on a node, and records the invocation and completion. Resolves to the completion. */
 export type Perform = (node: string, invocation: Invocation) => Promise<Completion>;

@@ -36,7 +36,7 @@ export const workloads: readonly Workload[] = [
 
 const added = new Map<string, Workload>();
 
-/** Registers a workload written by the user. Throws a UsageError if a built-in one has the same name. */
+/** Registers a user-defined workload. Throws a UsageError if a built-in workload has the same name. */
 export function addWorkload(workload: Workload): void {
   const { name } = workload;
   if (workloads.some((known) => known.name === name)) {
@@ -45,7 +45,7 @@ export function addWorkload(workload: Workload): void {
   added.set(name, workload);
 }
 
-/** Finds a workload. Throws a UsageError if there is none with this name. */
+/** Looks up a workload by name. Throws a UsageError if there is no such workload. */
 export function workloadNamed(name: string): Workload {
   const workload = added.get(name) ?? workloads.find((candidate) => candidate.name === name);
   if (workload !== undefined) return workload;
@@ -53,11 +53,11 @@ export function workloadNamed(name: string): Workload {
 }
 
 /**
- * Finds the workload of a stored run. A user's module is never loaded only because the run names it, because the folder may come from a
- * stranger. Throws a UsageError unless the user has named the module.
+ * Looks up a stored run's workload. A workload module is never loaded just because the run names it, since the run folder may come from an untrusted
+ * source. Throws a UsageError if the run needs a module that the user has not specified.
  */
 export function workloadOf(run: { readonly workload: string; readonly workloadModule: string | null }): Workload {
-  // Runs of earlier versions have no `workloadModule`.
+  // Runs recorded by earlier versions have no `workloadModule`.
   const { workload, workloadModule = null } = run;
   if (workloadModule === null || added.has(workload)) return workloadNamed(workload);
   throw new UsageError('bad-option', `the run had a user-defined workload, ${workload}`, {
@@ -69,7 +69,7 @@ export function workloadsOf(system: SystemDefinition): readonly Workload[] {
   return [...workloads, ...added.values()].filter((workload) => openerOf(workload, system) !== undefined);
 }
 
-/** The default workload of a system. Throws a UsageError if the system has no client for any workload. */
+/** Returns a system's default workload. Throws a UsageError if the system has no client for any workload. */
 export function firstWorkloadOf(system: SystemDefinition): Workload {
   const [first] = workloadsOf(system);
   if (first !== undefined) return first;
@@ -84,7 +84,7 @@ function namesOf(of: readonly Workload[]): readonly string[] {
   return of.map(({ name }) => name);
 }
 
-/** The function that opens the system's client for a workload. Undefined if the system has none. */
+/** Returns the function that opens the system's client for a workload, or undefined if the system has no such client. */
 export function openerOf({ name, client = name }: Workload, system: SystemDefinition): OpenClient<object> | undefined {
   return system.clients[client];
 }

@@ -6,7 +6,7 @@ import { HostTime } from './host-time.ts';
 import { invariant } from './invariant.ts';
 import { VirtualProcess } from './process.ts';
 
-/** A clock with virtual time. Time stands still until `run` or `drive` is called, and then jumps from event to event. */
+/** A clock that runs in virtual time. Time advances only during `run` or `drive`, jumping from one event to the next. */
 export interface VirtualClock extends Clock {
   /**
    * Calls `action` after `delayNs` nanoseconds (an integer). The event belongs to the simulated world, so it happens even if processes are
@@ -14,8 +14,8 @@ export interface VirtualClock extends Clock {
    */
   schedule(delayNs: number, action: () => void): void;
   /**
-   * Creates a process and its clock. Timers of this clock fire only while the process may run. `time` is the clock of the host, which outlives the
-   * process. Changing it does not move timers that are already set. `uncaught` handles the errors that the process throws.
+   * Creates a process and its clock. The clock's timers fire only while the process is runnable. `time` is the host's clock, which outlives the
+   * process; changing it does not affect timers that are already set. `uncaught` handles errors thrown by the process.
    */
   startProcess(
     name: string,
@@ -23,18 +23,18 @@ export interface VirtualClock extends Clock {
     uncaught?: (error: unknown) => void,
   ): { readonly process: VirtualProcess; readonly clock: Clock };
   /**
-   * Runs all events up to `untilNs`, or all events if `untilNs` is missing. If an event throws an error, the run ends and the error is rethrown
-   * here. The clock can then be run again, without that event.
+   * Runs all events up to `untilNs`, or until none are left if `untilNs` is omitted. If an event throws, the clock stops and the error is rethrown
+   * here. The clock can be run again afterwards, and the failed event is not repeated.
    */
   run(untilNs?: number): Promise<void>;
   /**
-   * Runs until `promise` settles, and returns its outcome. Rejects with `deadlock` if no events are left, and with `virtual-timeout` at
-   * `untilNs`.
+   * Runs until `promise` settles, and returns its outcome. Rejects with `deadlock` if no events are left, or with `virtual-timeout` if `untilNs` is
+   * reached first.
    */
   drive<T>(promise: Promise<T>, untilNs?: number): Promise<T>;
   /**
-   * Stops virtual time until the returned function is called, for work that happens in real time, such as that of a thread. The clock must be
-   * running.
+   * Freezes virtual time until the returned function is called. Use it for work that happens in real time, such as on another thread. The clock must
+   * be running.
    */
   hold(): () => void;
   /** The number of events that have happened. */
@@ -42,8 +42,8 @@ export interface VirtualClock extends Clock {
 }
 
 /**
- * Creates a clock with virtual time. Events with the same time happen in the order in which they were scheduled. When an event settles a
- * promise of `clock.promise`, all continuations run before the next event.
+ * Creates a virtual clock. Simultaneous events run in the order in which they were scheduled. When an event settles a promise created by
+ * `clock.promise`, all continuations run before the next event.
  */
 export function virtualClock(): VirtualClock {
   const queue = new EventQueue();
@@ -54,7 +54,7 @@ export function virtualClock(): VirtualClock {
   const entries: (() => (() => void) | null)[] = [];
   let leave: (() => void) | null = null;
   let holds = 0;
-  /** Plans further turns of Node's event loop. Null while the clock stands still. */
+  /** Schedules more turns of Node's event loop. Null while the clock is not running. */
   let goOn: (() => void) | null = null;
 
   const nowNs = (): number => now;
@@ -87,8 +87,8 @@ export function virtualClock(): VirtualClock {
   };
 
   /**
-   * Runs events until the present turn of Node's event loop must end. Callbacks of `process.nextTick` and promise continuations then run before
-   * the next event. Returns true if nothing is left to do.
+   * Runs events until the current turn of Node's event loop must end, so that `process.nextTick` callbacks and promise continuations run before the
+   * next event. Returns true if there is nothing left to do.
    */
   const runTurn = (untilNs: number, stop: () => boolean): boolean => {
     endTurn();
@@ -127,8 +127,8 @@ export function virtualClock(): VirtualClock {
         planned -= 1;
         if (goOn !== plan || holds > 0) return;
         try {
-          // After the last planned turn, Node may handle real events, which belong to no simulated process. So the turn of the last process ends
-          // here.
+          // After the last scheduled turn, Node may handle real events, which belong to no simulated process. End the last process's turn before that
+          // happens.
           if (planned === 0) endTurn();
           else if (runTurn(untilNs, stop)) end(resolve);
         } catch (error) {
@@ -193,13 +193,13 @@ export function virtualClock(): VirtualClock {
   };
 }
 
-/** Maximum number of simulated events in one turn of Node's event loop. Afterwards Node can handle signals and other real events. */
+/** The maximum number of simulated events per turn of Node's event loop. The limit gives Node a chance to handle signals and other real events. */
 const eventsPerTurn = 1 << 16;
 
-/** The number of turns of Node's event loop that are planned at once. This saves time, because Node does not look for real events between them. */
+/** The number of event loop turns scheduled in one batch. Batching saves time because Node does not poll for real events between the turns. */
 const turnsAhead = 64;
 
-/** The original `setImmediate` of Node, because tests may replace the global one. */
+/** Node's original `setImmediate`, saved because tests may replace the global. */
 const { setImmediate } = globalThis;
 
 function neverSettled(eventsLeft: number): ChaosError {

@@ -11,42 +11,39 @@ export type TransmissionKind = 'connect' | 'accept' | 'establish' | 'data' | 'ac
 /** The delay that `transmit` returns for a lost transmission. */
 export const lostTransmission = -1;
 
-/** The functions of the network that connections use. */
+/** The network operations that connections depend on. */
 export interface Wire {
   nowNs(): number;
   schedule(delayNs: number, action: () => void): void;
-  /** Decides the fate of one transmission: the nanoseconds until it arrives, or `lostTransmission`. */
+  /** Decides the fate of one transmission. Returns its delay in nanoseconds, or `lostTransmission`. */
   transmit(link: VirtualLink, kind: TransmissionKind, byteCount: number): number;
   /** Whether the host has power. A host without power does not answer. */
   isPowered(host: string): boolean;
   /**
-   * The position at which received bytes are split into two pieces, or 0 for no split. Splits test that programs do not rely on the boundaries of
-   * pieces.
+   * Returns the offset at which to split received bytes into two chunks, or 0 for no split. Splitting checks that programs do not rely on chunk
+   * boundaries.
    */
   splitAt(byteCount: number): number;
   readonly retransmitFirstNs: number;
   readonly retransmitMaxNs: number;
   readonly giveUpNs: number;
-  /** Whether messages that a degraded link loses are sent again, as with TCP. If so, `transmit` also decides which ones are lost. */
+  /** Whether messages lost on a degraded link are retransmitted, as in TCP. If so, `transmit` also decides which messages are lost. */
   readonly repairsLosses: boolean;
 }
 
-/**
- * A part of the stream in a pipe: bytes, the client's confirmation that opens the connection at the server, the orderly end, or the end by a
- * reset.
- */
+/** One unit of a pipe's stream: data, the client's final handshake step (which opens the connection at the server), a graceful close or a reset. */
 export type Segment = Uint8Array | 'establish' | 'end' | 'reset';
 
-/** One end of a connection, as the pipes use it. A pipe is one direction of the connection. */
+/** One end of a connection, as seen by its pipes. A pipe carries one direction of the connection. */
 export interface PipeEnd {
   /** The state of the connection at this end. A closed end answers everything with a reset. */
   readonly state: 'connecting' | 'open' | 'closed';
   readonly process: VirtualProcess;
-  /** Whether this end is the server's, which accepted the connection. Everything that a server sends counts as an answer. */
+  /** Whether this is the server end, which accepted the connection. Everything a server sends counts as a response. */
   readonly isServer: boolean;
   /** Handles the next segment from the peer. */
   receive(segment: Segment): void;
-  /** Ends the connection with an error. Must be called through `process.deliver`, which waits while the process is paused. */
+  /** Closes the connection with an error. Must be called through `process.deliver`, which defers the call while the process is paused. */
   break(error: ChaosError): void;
 }
 
@@ -59,10 +56,10 @@ export class Endpoint implements Connection, PipeEnd {
   readonly process: VirtualProcess;
   #events: ConnectionEvents | null = null;
   readonly #memberOf: readonly Set<Endpoint>[];
-  /** Passes the connection to the listening process once the client has confirmed it. Null at the client's end. */
+  /** Hands the connection to the listening process once the client has completed the handshake. Null on the client end. */
   readonly #accept: ((endpoint: Endpoint) => void) | null;
 
-  /** Creates one end of a connection. It adds itself to the sets `memberOf`, and removes itself when it closes. */
+  /** Creates one end of a connection. The endpoint is added to each set in `memberOf` and removed when it closes. */
   constructor(
     out: Pipe,
     process: VirtualProcess,
@@ -104,7 +101,7 @@ export class Endpoint implements Connection, PipeEnd {
     this.out.wire.schedule(0, () => this.process.deliver(() => this.#events?.closed(null)));
   }
 
-  /** Opens the client's end of the connection after the server has answered. `server` is the server's end. */
+  /** Opens the client end of the connection after the server has responded. `server` is the other end. */
   opened(server: Endpoint): void {
     this.state = 'open';
     this.out.receiver = server;
@@ -125,7 +122,7 @@ export class Endpoint implements Connection, PipeEnd {
     }
   }
 
-  /** Ends the connection and reports `closed` to the process. Nothing more is sent. */
+  /** Closes the connection and reports `closed` to the process. Nothing more is sent. */
   break(error: ChaosError | null): void {
     if (this.state === 'closed') return;
     this.leave(false);
@@ -133,8 +130,8 @@ export class Endpoint implements Connection, PipeEnd {
   }
 
   /**
-   * Detaches the connection from its process without a report. With `end`, written data is still sent, followed by the end, as a kernel
-   * does for a dead process. Otherwise all is lost, as in a power failure.
+   * Detaches the connection from its process without notifying the process. If `end` is true, pending data is still sent and the stream is closed
+   * gracefully, as the kernel does for a dead process. Otherwise pending data is discarded, as in a power failure.
    */
   leave(end: boolean): void {
     const wasOpen = this.state === 'open';
@@ -168,10 +165,10 @@ export class Endpoint implements Connection, PipeEnd {
 }
 
 /**
- * One direction of a connection, modelled on TCP. Segments arrive in order. A lost segment is sent again after 200 ms, then after twice
- * that time and so on, until the sender gives up. Meanwhile all later segments wait. A lost acknowledgement has the same effect.
+ * One direction of a connection, modelled on TCP. Segments arrive in order. A lost segment is retransmitted after 200 ms, and the interval doubles on
+ * each retry until the sender gives up. Later segments are blocked in the meantime. A lost acknowledgement has the same effect.
  *
- * Losses from a degraded link are repaired for sockets only: see MemoryNetwork.
+ * Data lost on a degraded link is retransmitted only for sockets; see MemoryNetwork.
  */
 export class Pipe {
   readonly wire: Wire;
@@ -185,8 +182,8 @@ export class Pipe {
   readonly #back: VirtualLink;
   readonly #waiting: Segment[] = [];
   /**
-   * The state of the pipe. `shut`: it waits for the connection to open. `flowing`: it sends at once. `stalled`: it waits for a retransmission.
-   * `dropped`: it sends nothing more.
+   * `shut`: waiting for the connection to open. `flowing`: sending immediately. `stalled`: waiting for a retransmission. `dropped`: no longer
+   * sending.
    */
   #state: 'shut' | 'flowing' | 'stalled' | 'dropped' = 'shut';
   #lastArrivalNs = 0;
@@ -212,7 +209,7 @@ export class Pipe {
     if (this.#state === 'flowing') this.#stall();
   }
 
-  /** Begins to send: first the segment `first`, if there is one, and then everything written so far. */
+  /** Starts sending: `first`, if given, followed by everything written so far. */
   open(first?: Segment): void {
     if (this.#state !== 'shut') return;
     if (first !== undefined) this.#waiting.unshift(first);
@@ -225,13 +222,13 @@ export class Pipe {
     this.bufferedBytes = 0;
   }
 
-  /** Drops all waiting segments, and sends a reset that arrives after the segments under way. A lost reset is not repeated. */
+  /** Drops all queued segments and sends a reset, which arrives after any segments in flight. A lost reset is not retransmitted. */
   reset(): void {
     this.drop();
     this.#leave('reset');
   }
 
-  /** Sends a segment. Returns false if it was lost and must be sent again. */
+  /** Sends a segment. Returns false if it was lost and must be retransmitted. */
   #leave(segment: Segment): boolean {
     const { degradation, cuts } = this.#link;
     if (degradation !== null && typeof segment !== 'string') {
@@ -244,10 +241,7 @@ export class Pipe {
     return true;
   }
 
-  /**
-   * Loses an answer together with its connection. At the time at which the answer would have arrived, the client sees a reset, and then the server
-   * does.
-   */
+  /** Drops a response and resets its connection. The client sees the reset when the response would have arrived, followed by the server. */
   #loseAnswer(answer: Uint8Array): boolean {
     const inNs = this.#transmitInOrder(answer);
     if (inNs === lostTransmission) return false;
@@ -274,10 +268,7 @@ export class Pipe {
     return true;
   }
 
-  /**
-   * Sends a segment over the link. Returns the nanoseconds until the segment arrives, or `lostTransmission`. No segment arrives before an earlier
-   * one.
-   */
+  /** Sends a segment over the link. Returns its delay in nanoseconds, or `lostTransmission`. A segment never overtakes an earlier one. */
   #transmitInOrder(segment: Segment): number {
     const delayNs = this.wire.transmit(this.#link, kindOf(segment), sizeOf(segment));
     if (delayNs === lostTransmission) return lostTransmission;
@@ -294,7 +285,7 @@ export class Pipe {
     });
   }
 
-  /** Delivers a message out of order. Nobody acknowledges it, and it has no effect if the connection has ended. */
+  /** Delivers a message out of order. The message is not acknowledged, and is ignored if the connection has closed. */
   #arriveBeside(message: Uint8Array): boolean {
     if (this.receiver?.state !== 'open') return false;
     this.receiver.receive(message);
@@ -313,7 +304,10 @@ export class Pipe {
     if (!acknowledged && this.#state === 'flowing') this.#stall();
   }
 
-  /** Tells the sender that the receiving host does not know the connection. Returns false if this report was lost or the host has no power. */
+  /**
+   * Notifies the sender that the receiving host does not recognize the connection. Returns false if the notification was lost or the host is powered
+   * off.
+   */
   #refused(): boolean {
     if (!this.wire.isPowered(this.#link.to)) return false;
     const delayNs = this.wire.transmit(this.#back, 'reset', 0);
@@ -329,7 +323,7 @@ export class Pipe {
     this.wire.schedule(this.#retransmitNs, () => this.#retransmit());
   }
 
-  /** Sends the first waiting segment again, to find out whether the link works in both directions. */
+  /** Retransmits the first queued segment to probe whether the link works in both directions. */
   #retransmit(): void {
     if (this.#state !== 'stalled') return;
     if (this.wire.nowNs() - this.#stalledSinceNs >= this.wire.giveUpNs) {

@@ -19,9 +19,9 @@ export function drawDelayNs(delays: Delays, random: Random): number {
 }
 
 /**
- * Draws from the exponential distribution with mean 1. The method of von Neumann (1951) only compares uniform random numbers. They are drawn until
- * one is not smaller than the one before. If the number of falling numbers is odd, the first of them is the fraction of the result. Otherwise the
- * whole part grows by 1, and the method starts again.
+ * Samples the exponential distribution with mean 1 using von Neumann's method (1951), which only compares uniform random numbers. It draws numbers
+ * for as long as they keep decreasing. If the decreasing sequence has odd length, its first number is the fractional part of the result. Otherwise it
+ * increments the integer part and starts over.
  */
 function drawExponential(random: Random): number {
   for (let whole = 0; ; whole++) {
@@ -36,7 +36,7 @@ function drawExponential(random: Random): number {
   }
 }
 
-/** Draws from the bounded Pareto distribution with alpha 1, by inverting its distribution function. */
+/** Samples the bounded Pareto distribution with alpha 1 by inverting its CDF. */
 function drawParetoNs(minNs: number, maxNs: number, random: Random): number {
   invariant(
     minNs > 0 && minNs <= maxNs,

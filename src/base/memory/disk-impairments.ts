@@ -4,7 +4,7 @@ import { ChaosError } from '../errors.ts';
 import type { Random } from '../random.ts';
 import { drawDelayNs } from './delays.ts';
 
-/** All impairments of a disk. Their delays add up, and each of them may make an operation fail. */
+/** A disk's active impairments. Their delays are cumulative, and any of them can make an operation fail. */
 export class DiskImpairments {
   readonly #inForce = new Map<string, DiskImpairment>();
   readonly #random: Random;
@@ -26,7 +26,7 @@ export class DiskImpairments {
     assert(this.#inForce.delete(fault), () => `only what impairs a disk can be mended: ${fault}`);
   }
 
-  /** Draws the extra delay of an operation that begins now, and whether it fails. */
+  /** Randomly decides the extra delay for an operation starting now, and whether the operation fails. */
   drawFor(kind: DiskOperationKind): { readonly extraNs: number; readonly error: 'EIO' | null } {
     if (this.#inForce.size === 0) return sound;
     let extraNs = 0;

@@ -31,46 +31,46 @@ import {
 } from './file-tree.ts';
 import type { VirtualProcess } from './process.ts';
 
-/** The disk of a virtual host. It outlives the processes that use it. file-tree.ts simulates power losses. */
+/** A virtual host's disk. It outlives the processes that use it. Power loss is simulated in file-tree.ts. */
 export interface MemoryDisk {
-  /** The disk as one process uses it, through the interface `Disk`. */
+  /** Returns the `Disk` through which a process accesses this disk. */
   port(process: VirtualProcess): Disk;
-  /** The files of this disk, for a process that does not use the interface `Disk`. `clock` is the clock of the process. */
+  /** Returns a file system view of this disk, for a process that does not use the `Disk` interface. `clock` is the process's clock. */
   files(process: VirtualProcess, clock: Clock): FileSystem;
-  /** Ends the calls of a process that dies. Each pending call either takes effect or does not. All written data stays readable. */
+  /** Aborts the pending calls of a dying process. Each call may or may not take effect. All written data remains readable. */
   crash(): void;
-  /** Simulates a power loss. Pending calls end as in `crash`. Then each unsynced change is kept or lost at random. */
+  /** Simulates a power loss. Pending calls are aborted as in `crash`, and then each unsynced change is randomly kept or lost. */
   powerLoss(random: Random): void;
   /**
-   * Lets no call that changes the disk end from the given one on, counted from 1, and calls `stopped` with the kind of that call and its path. Only calls
-   * that block a process are still made, because a simulated process cannot stand still within one event. 0 ends this for later calls.
+   * Makes mutating disk calls hang, starting with call number `call` (one-based), and passes that call's kind and path to `stopped`. Blocking calls
+   * still go through, because a simulated process cannot be suspended in the middle of an event. Passing 0 lets subsequent calls complete again.
    */
   stopAt(call: number, stopped?: (what: string) => void): void;
-  /** Impairs the disk until `mend` is called for the same fault. Several impairments add up. */
+  /** Impairs the disk until `mend` is called for the same fault. Impairments are cumulative. */
   impair(fault: string, impairment: DiskImpairment): void;
   mend(fault: string): void;
   /**
-   * Flips one bit (0 to 7) of a byte in a file: on the medium, in the cache and in pending writes. A second flip of the bit restores the byte,
-   * unless the byte was overwritten. Returns false if there is no such byte.
+   * Flips one bit (0 to 7) of a byte in a file. The flip applies to the medium, the cache and pending writes. Flipping the bit again restores the
+   * byte, unless it has been overwritten. Returns false if there is no such byte.
    */
   flipBit(path: string, byteAt: number, bit: number): boolean;
   /** The content of a file as a process sees it, or null if there is no such file. */
   content(path: string): Uint8Array | null;
   /** The sorted names in a directory as a process sees them; empty if there is no such directory. */
   names(directory: string): readonly string[];
-  /** A copy of everything on the disk, as processes see it. A snapshot of a volume has the same. */
+  /** Returns a copy of the disk's contents as processes see them, like a volume snapshot. */
   copy(): DirectoryContent;
-  /** Replaces everything on the disk, durably. Returns what was there. No process may be using the disk. */
+  /** Durably replaces the disk's contents and returns the previous contents. No process may be using the disk. */
   exchange(content: DirectoryContent): DirectoryContent;
   counters(): DiskCounters;
   /** Whether the error was caused by an impairment of this disk. */
   imposed(error: Error): boolean;
 }
 
-/** The simulated duration and the error of one disk operation. */
+/** The simulated duration of one disk operation, and its error, if any. */
 export interface DiskFate {
   readonly delayNs: number;
-  /** The system's error code if the operation fails without an effect, otherwise null. */
+  /** The OS error code if the operation fails without taking effect, otherwise null. */
   readonly error: string | null;
 }
 
@@ -80,7 +80,7 @@ export interface MemoryDiskOptions {
   /** The latency of reading bytes. */
   readonly readLatency?: Delays;
   readonly otherLatency?: Delays;
-  /** Decides the duration and the error of each operation, in place of the latencies. Tests use it to make a certain call fail. */
+  /** Decides each operation's duration and error, overriding the latency options. Tests use it to make a specific call fail. */
   readonly decide?: (operation: DiskOperation) => DiskFate;
 }
 
@@ -119,7 +119,7 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
   };
 
   let stop: { callsLeft: number; readonly stopped: (what: string) => void } | null = null;
-  /** Counts a call. Returns whether it must wait. */
+  /** Counts a call toward the `stopAt` limit. Returns true if the call must hang. */
   const isStopped = ({ kind, path }: DiskOperation): boolean => {
     if (stop === null || harmless.includes(kind)) return false;
     stop.callsLeft -= 1;
@@ -127,7 +127,7 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
     return stop.callsLeft <= 0;
   };
 
-  /** Begins an operation: draws its duration, and returns a function that ends it. */
+  /** Starts an operation. Picks a random duration and returns a function that completes the operation. */
   const begin = <T>(operation: FileOperation<T>) => {
     const fate = decide(operation);
     const { extraNs, error } = impairments.drawFor(operation.kind);
@@ -243,7 +243,7 @@ function outcomeOf<T>({ kind, path, effect, onError }: FileOperation<T>, error: 
   }
 }
 
-/** The locked directories, each with the process that holds its lock. */
+/** Maps each locked directory to the process holding the lock. */
 type Locks = Map<StoredDirectory, { readonly process: VirtualProcess }>;
 
 /** Locks a directory for a process, and returns a function that releases the lock. Throws if a running process holds the lock already. */
@@ -260,7 +260,7 @@ function directoryLocks(locks: Locks, process: VirtualProcess): Claim {
   };
 }
 
-/** Implements the interface `Disk` for one process. `claimRoom` throws if the disk is full. */
+/** Implements `Disk` for one process. `claimRoom` throws if the disk is full. */
 function diskPort(root: StoredDirectory, perform: Perform, claimRoom: () => void, claim: Claim): Disk {
   return {
     open: (path, done, access) => {

@@ -2,16 +2,16 @@ import type { Timer } from '../clock.ts';
 import { invariant } from './invariant.ts';
 import type { VirtualProcess } from './process.ts';
 
-/** An event at a virtual time. It happens to a process, or to the simulated world if `process` is null. */
+/** An event scheduled at a virtual time. It belongs to a process, or to the simulated world if `process` is null. */
 export class VirtualEvent implements Timer {
   readonly timeNs: number;
   readonly sequence: number;
   readonly process: VirtualProcess | null;
-  /** The function to call at that time. Null if the event was cancelled. */
+  /** The function to call when the event fires. Null if the event was cancelled. */
   action: (() => void) | null;
-  /** The queue that holds the event. Null once the event was removed. */
+  /** The queue that holds the event. Null once the event has been removed. */
   queue: EventQueue | null;
-  /** The index of the event in the heap of the queue. */
+  /** The event's index in the queue's heap. */
   place = 0;
 
   constructor(
@@ -35,8 +35,8 @@ export class VirtualEvent implements Timer {
 }
 
 /**
- * A binary heap of events, ordered by time and then by the order of insertion. Cancelled events are removed at once. Most timers are
- * cancelled, so they would otherwise fill the heap.
+ * A binary heap of events, ordered by time and then by insertion order. Cancelled events are removed eagerly: most timers get cancelled, and they
+ * would otherwise fill the heap.
  */
 export class EventQueue {
   readonly #heap: VirtualEvent[] = [];
@@ -73,7 +73,7 @@ export class EventQueue {
     else this.#sink(hole, last);
   }
 
-  /** Puts an event into the heap. Moves the empty place `hole` towards the top until the event is in the right order there. */
+  /** Sifts `event` up from the vacant index `hole` until the heap order is restored. */
   #rise(hole: number, event: VirtualEvent): void {
     const heap = this.#heap;
     let at = hole;
@@ -89,7 +89,7 @@ export class EventQueue {
     event.place = at;
   }
 
-  /** Puts an event into the heap. Moves the empty place `hole` towards the leaves until the event is in the right order there. */
+  /** Sifts `event` down from the vacant index `hole` until the heap order is restored. */
   #sink(hole: number, event: VirtualEvent): void {
     const heap = this.#heap;
     let at = hole;

@@ -10,14 +10,13 @@ export interface DiskOperation {
   readonly byteCount: number;
 }
 
-/** A call of a process to its disk. When the call completes, `effect` runs. If the call fails, `onError` runs instead. */
+/** A disk call made by a process. `effect` runs when the call completes. If the call fails, `onError` runs instead. */
 export interface FileOperation<T> extends DiskOperation {
   readonly effect: () => T;
   readonly onError?: () => void;
 }
 
-// The functions below perform the calls of the interface `Disk` on the tree of files. They take effect at once, and throw the errors of the
-// operating system.
+// The functions below implement the `Disk` calls on the file tree. They take effect immediately and throw errors with OS error codes.
 
 export function openFile(root: StoredDirectory, names: readonly string[], claimRoom: () => void): StoredFile {
   const { directory, name } = parentOf(root, names);
@@ -60,7 +59,7 @@ export function rename(root: StoredDirectory, from: readonly string[], to: reado
     if (replaced instanceof StoredFile) throw new ChaosError('ENOTDIR', 'a directory onto a file');
     if (replaced !== undefined) mustBeEmpty(replaced);
   } else if (replaced instanceof StoredDirectory) {
-    // Linux reports ENOTEMPTY, and not EISDIR, when a file is moved onto a directory that contains it.
+    // Linux reports ENOTEMPTY rather than EISDIR when a file is renamed onto a directory that contains it.
     if (isWithin(to, from)) throw new ChaosError('ENOTEMPTY', 'onto its own directory');
     throw new ChaosError('EISDIR', 'onto a directory');
   }
@@ -92,7 +91,7 @@ function mustBeEmpty(directory: StoredDirectory): void {
   if (directory.list().length > 0) throw new ChaosError('ENOTEMPTY', 'the directory is not empty');
 }
 
-/** Gives a new file or directory its name. */
+/** Creates the directory entry for a new file or directory. */
 export function makeName(root: StoredDirectory, names: readonly string[], stored: Stored, claimRoom: () => void): void {
   const { directory, name } = parentOf(root, names);
   if (directory.get(name) !== undefined) throw new ChaosError('EEXIST', 'the name is taken');
@@ -100,7 +99,7 @@ export function makeName(root: StoredDirectory, names: readonly string[], stored
   directory.change((entries) => entries.set(name, stored));
 }
 
-/** Gives a file a second name. */
+/** Creates a hard link. */
 export function link(root: StoredDirectory, file: Stored, to: readonly string[], claimRoom: () => void): void {
   const { directory, name } = parentOf(root, to);
   if (file instanceof StoredDirectory && directory.get(name) === undefined)

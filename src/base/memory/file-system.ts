@@ -15,7 +15,7 @@ import {
 import { findDirectory, type Stored, StoredDirectory, StoredFile } from './file-tree.ts';
 import { wallOriginMs } from './host-time.ts';
 
-/** The files that all processes of a machine share, with the status of each. A power loss does not change times and permissions. */
+/** The files shared by all processes on a machine, and their metadata. A power loss does not affect timestamps or permissions. */
 export class FileStore {
   readonly root: StoredDirectory;
   readonly #statuses = new WeakMap<Stored, Omit<FileStatus, 'bytes'>>();
@@ -30,7 +30,7 @@ export class FileStore {
     return { ...this.set(stored, {}), bytes: stored instanceof StoredDirectory ? 4096 : stored.size };
   }
 
-  /** Changes the status of a file, and returns it. */
+  /** Updates a file's status and returns the new status. */
   set(stored: Stored, changes: Partial<FileStatus>): Omit<FileStatus, 'bytes'> {
     const status = { ...(this.#statuses.get(stored) ?? this.#firstStatus(stored)), ...changes };
     this.#statuses.set(stored, status);
@@ -43,7 +43,7 @@ export class FileStore {
     return {
       ...{ isDirectory, inode: this.#lastInode, mode: isDirectory ? 0o755 : 0o644, userId: 0, groupId: 0 },
       isSocket: false,
-      // The times of original files are fixed, because their real times differ between machines.
+      // Preexisting files get fixed timestamps, because their real timestamps differ between machines.
       ...{ readMs: wallOriginMs, writtenMs: wallOriginMs, changedMs: wallOriginMs, createdMs: wallOriginMs },
     };
   }
@@ -61,7 +61,7 @@ export class FileStore {
   }
 }
 
-/** An open file of one process. */
+/** A file opened by a process. */
 interface Descriptor {
   readonly stored: Stored;
   readonly how: OpenHow;
@@ -69,7 +69,9 @@ interface Descriptor {
   position: number;
 }
 
-/** For each call on files, a function that returns the disk operation for the call. The operation is then performed at once or later. */
+/**
+ * Maps each file system call to a function that builds its disk operation. The operation is then performed either synchronously or asynchronously.
+ */
 type Operations = {
   readonly [Name in keyof FileCalls]: (
     ...given: Parameters<FileCalls[Name]>
@@ -78,15 +80,15 @@ type Operations = {
 
 export interface FileSystemParts {
   readonly store: FileStore;
-  /** The clock of the process. */
+  /** The process's clock. */
   readonly clock: Clock;
   readonly now: <T>(operation: FileOperation<T>) => T;
   readonly later: <T>(operation: FileOperation<T>, done: Callback<T>) => void;
-  /** Checks whether the disk has room for more data, and throws if it is full. */
+  /** Throws if the disk is full. */
   readonly claimRoom: () => void;
 }
 
-/** The file system as one process sees it. The file descriptors end with the process. */
+/** Creates one process's view of the file system. File descriptors do not outlive the process. */
 export function memoryFileSystem({ store, clock, now, later, claimRoom }: FileSystemParts): FileSystem {
   const operations = operationsOn(store, clock, claimRoom);
   return {
@@ -116,7 +118,7 @@ function operationsOn(store: FileStore, clock: Clock, claimRoom: () => void): Op
     const ms = clock.wallMs();
     store.set(stored, { mode, readMs: ms, writtenMs: ms, changedMs: ms, createdMs: ms });
   };
-  /** Calls `change`, which adds or removes a name in a directory. Then updates the times of the directory that contains `path`. */
+  /** Calls `change`, which adds or removes a directory entry, and then updates the timestamps of the directory containing `path`. */
   const renaming = (path: string, change: () => void): void => {
     const { directory } = parentOf(root, namesOf(path));
     change();

@@ -3,23 +3,23 @@ import { ChaosError } from '../errors.ts';
 import type { DiskImage } from '../file-system.ts';
 import type { Random } from '../random.ts';
 
-/** The size of a sector. A power loss keeps or loses each sector as a whole. */
+/** The sector size in bytes. A power loss keeps or loses each sector atomically. */
 export const sectorBytes = 512;
 
 /**
- * A file in the page cache and on the medium. In a power loss, the unsynced writes keep all of their sectors, none of them, or each one with a
- * probability of one half. So a later write may be kept while an earlier one is lost.
+ * A file, both in the page cache and on the medium. A power loss keeps all unsynced sectors, none of them, or each one with probability 1/2. A later
+ * write can therefore survive while an earlier one is lost.
  */
 export class StoredFile {
   #cached = new Extent();
   #durable = new Extent();
   #unsynced: FileChange[] = [];
   #forgotten = 0;
-  /** The initial content of the file, which is loaded when it is first needed. Null after that, and for new files. */
+  /** The file's initial contents, loaded lazily. Null once loaded, and for new files. */
   #image: FileImage | null;
-  /** Whether the file comes from the initial content of the disk and was never changed. */
+  /** Whether the file is part of the initial disk image and has never been modified. */
   #isOriginal: boolean;
-  /** Whether a sync has nothing to do. A new file has to be synced even if it is empty. */
+  /** Whether a sync would be a no-op. A new file needs a sync even if it is empty. */
   isClean: boolean;
 
   constructor(image: FileImage | null = null) {
@@ -37,7 +37,7 @@ export class StoredFile {
     return this.#image?.size() ?? this.#cached.size;
   }
 
-  /** A file with the present content, durably. */
+  /** Returns a durable copy of the file with its current contents. */
   copy(): StoredFile {
     const copy = new StoredFile();
     copy.change({ kind: 'write', position: 0, bytes: this.content() });
@@ -45,7 +45,7 @@ export class StoredFile {
     return copy;
   }
 
-  /** The bytes from `start` up to `end` as a process reads them. */
+  /** Returns the bytes in [start, end) as a process would read them. */
   content(start = 0, end = this.size): Uint8Array {
     this.#readImage();
     return this.#cached.content(start, end);
@@ -72,12 +72,12 @@ export class StoredFile {
     for (const change of this.#forget(count)) this.#durable.apply(change);
   }
 
-  /** Marks the first `count` changes as failed. As on Linux, later syncs do not write them either. They stay readable until a power loss. */
+  /** Marks the first `count` changes as failed. As on Linux, later syncs do not retry them. The changes remain readable until a power loss. */
   syncFailed(count: number): void {
     this.#forget(count);
   }
 
-  /** Flips a bit in all copies of the byte. A second flip of the bit restores the byte. Returns false if the file has no such byte. */
+  /** Flips a bit in every copy of the byte. Flipping it again restores the byte. Returns false if the file has no such byte. */
   flipBit(byteAt: number, bit: number): boolean {
     assert(Number.isInteger(bit) && bit >= 0 && bit < 8, () => `a bit of a byte is 0 to 7, not ${bit}`);
     this.#readImage();
@@ -94,7 +94,7 @@ export class StoredFile {
 
   /** Simulates a power loss for this file. Adds the lost and torn writes to `loss`. */
   losePower(random: Random, loss: PowerLoss): void {
-    // An unchanged file draws no random numbers. Otherwise files that the run never uses would change the random numbers of the others.
+    // Draw no random numbers for an unmodified file. Otherwise files that the run never uses would shift the random sequence for the other files.
     if (this.#isOriginal) return;
     const keptPercent = random.pick([0, 50, 100]);
     for (const change of this.#forget(this.changeCount)) {
@@ -122,7 +122,7 @@ export class StoredFile {
 
 type FileImage = Extract<DiskImage, { readonly kind: 'file' }>;
 
-/** Counters of what a power loss destroyed. */
+/** Counts the writes lost or torn by a power loss. */
 interface PowerLoss {
   lost: number;
   torn: number;
@@ -144,7 +144,7 @@ function sectorsOf(change: FileChange): readonly FileChange[] {
   return sectors;
 }
 
-/** A growing array of bytes. Gaps are filled with zeros. */
+/** A growable byte array. Gaps are zero-filled. */
 class Extent {
   #bytes = new Uint8Array(0);
   #length = 0;
@@ -191,23 +191,23 @@ export type DirectoryContent = ReadonlyMap<string, Stored>;
 
 interface NameChange {
   readonly apply: (names: Names) => void;
-  /** Makes another change durable, on which this one depends. Called before this change becomes durable. */
+  /** Makes this change's prerequisite durable. Called before this change becomes durable. */
   readonly first: () => void;
 }
 
 type DirectoryImage = Extract<DiskImage, { readonly kind: 'directory' }>;
 
-/** A directory. A power loss keeps all unsynced changes of names, none of them, or each one with a probability of one half. */
+/** A directory. A power loss keeps all unsynced changes to its entries, none of them, or each one with probability 1/2. */
 export class StoredDirectory {
   #names: Names = new Map();
   #durable: Names = new Map();
   #unsynced: NameChange[] = [];
   #forgotten = 0;
-  /** The initial names in the directory, which are loaded when they are first needed. Null after that, and for new directories. */
+  /** The directory's initial entries, loaded lazily. Null once loaded, and for new directories. */
   #image: DirectoryImage | null;
-  /** Whether the directory comes from the initial content of the disk and its names were never changed. */
+  /** Whether the directory is part of the initial disk image and its entries have never been modified. */
   #isOriginal: boolean;
-  /** Whether a sync has nothing to do. */
+  /** Whether a sync would be a no-op. */
   isClean: boolean;
 
   constructor(image: DirectoryImage | null = null) {
@@ -246,7 +246,7 @@ export class StoredDirectory {
     return directory;
   }
 
-  /** Replaces everything in the directory, durably. Returns what was there. */
+  /** Durably replaces the directory's contents and returns the previous contents. */
   exchange(content: DirectoryContent): DirectoryContent {
     this.#readImage();
     const before = this.#names;
@@ -258,7 +258,7 @@ export class StoredDirectory {
     return before;
   }
 
-  /** Adds a name to the initial content of the directory. */
+  /** Adds an entry to the directory's initial contents. */
   provide(name: string, image: DiskImage): Stored {
     const stored = image.kind === 'file' ? new StoredFile(image) : new StoredDirectory(image);
     this.#names.set(name, stored);
@@ -272,7 +272,7 @@ export class StoredDirectory {
     for (const [name, each] of image?.list() ?? []) this.provide(name, each);
   }
 
-  /** All files and directories that have a name now, or could have one again after a power loss. */
+  /** Returns all files and directories that are linked here now or could reappear after a power loss. */
   children(): Set<Stored> {
     const names = new Map(this.#durable);
     const all = new Set(names.values());
@@ -284,8 +284,8 @@ export class StoredDirectory {
   }
 
   /**
-   * Calls `apply` to change names in the directory. A power loss keeps or loses the change as a whole. `first` is called before the change becomes
-   * durable. It makes another change durable, on which this one depends.
+   * Calls `apply` to modify the directory's entries. A power loss keeps or loses the change atomically. `first` is called before the change becomes
+   * durable, to make a prerequisite change durable.
    */
   change(apply: NameChange['apply'], first: NameChange['first'] = () => {}): void {
     this.#readImage();
@@ -316,7 +316,7 @@ export class StoredDirectory {
     }
   }
 
-  /** Simulates a power loss for this directory: keeps only the unsynced changes in `kept`. Adds the number of lost ones to `loss`. */
+  /** Simulates a power loss for this directory. Only the unsynced changes in `kept` survive; the rest are counted in `loss`. */
   losePower(kept: ReadonlySet<NameChange>, loss: PowerLoss): void {
     for (const change of this.#unsynced) {
       if (kept.has(change)) change.apply(this.#durable);
@@ -329,14 +329,14 @@ export class StoredDirectory {
   }
 }
 
-/** Simulates a power loss: keeps all that is durable, and a random part of the rest. */
+/** Simulates a power loss. Everything durable survives, along with a random subset of the unsynced changes. */
 export function losePower(root: StoredDirectory, random: Random): PowerLoss {
   const loss = { lost: 0, torn: 0 };
   const all = new Set<Stored>([root]);
   for (const stored of all)
     if (stored instanceof StoredDirectory) for (const child of stored.children()) all.add(child);
   const directories = [...all].filter((stored) => stored instanceof StoredDirectory);
-  // The surviving changes of all directories are drawn first, because a change may depend on one in another directory.
+  // Choose the surviving changes for all directories first, because a change may depend on one in another directory.
   const kept = new Set<NameChange>();
   for (const directory of directories) directory.draw(random, kept);
   for (const directory of directories) directory.losePower(kept, loss);
@@ -344,7 +344,7 @@ export function losePower(root: StoredDirectory, random: Random): PowerLoss {
   return loss;
 }
 
-/** The file or directory at a path from `root`, or undefined. */
+/** Returns the file or directory at a path relative to `root`, or undefined if there is none. */
 export function find(root: StoredDirectory, names: readonly string[]): Stored | undefined {
   let at: Stored | undefined = root;
   for (const name of names) at = at instanceof StoredDirectory ? at.get(name) : undefined;

@@ -3,20 +3,17 @@ import type { ClockChange } from '../conditions.ts';
 
 const nsPerMs = 1e6;
 /**
- * The date at which virtual time begins. It is recent, because certificates that programs make at their start must be valid on the real date, and
- * because some programs refuse dates that are older than themselves.
+ * The wall-clock time at which a simulation starts. It is recent because certificates that programs generate at startup must be valid on the real
+ * date, and because some programs reject dates earlier than their own release.
  */
 export const wallOriginMs = Date.UTC(2026, 11, 1);
 
-/**
- * The clocks of a host, which faults can change. The monotonic clock may run too fast or too slow, but never goes back. The wall clock may
- * also jump.
- */
+/** A host's clocks, which faults can alter. The monotonic clock may run fast or slow but never goes backward. The wall clock may also jump. */
 export class HostTime {
   #rate = 1;
-  /** The true time at which the clock of the host was last changed. */
+  /** The true time at which the host's clock was last changed. */
   #sinceTrueNs = 0;
-  /** The time that the monotonic clock of the host showed at that change. */
+  /** The reading of the host's monotonic clock when it was last changed. */
   #sinceNs = 0;
   #jumpedMs = 0;
 
@@ -38,8 +35,8 @@ export class HostTime {
   }
 
   /**
-   * The true time at which a timer of this host fires. `trueNs` is the true time at which the timer is set, and `delayMs` its delay on the host's
-   * clock.
+   * Returns the true time at which a timer on this host fires. `trueNs` is the true time at which the timer is set, and `delayMs` is its delay by the
+   * host's clock.
    */
   timerNs(trueNs: number, delayMs: number): number {
     const delayNs = Math.ceil(delayMs * nsPerMs);

@@ -1,6 +1,6 @@
 import { AssertionError } from '../assert.ts';
 
-/** A bug in the simulator. It ends the whole simulation. An ordinary error ends only the simulated process that threw it. */
+/** A bug in the simulator. It aborts the whole simulation, whereas an ordinary error kills only the simulated process that threw it. */
 export class WorldError extends AssertionError {}
 
 /** Like `assert`, but for conditions that no simulated program can break. Throws a WorldError, which ends the simulation. */

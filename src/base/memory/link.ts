@@ -4,17 +4,17 @@ import type { Random } from '../random.ts';
 import { drawDelayNs } from './delays.ts';
 
 const queueLimitNs = 500e6;
-/** The maximum delays of a reordered message, in nanoseconds. One of them is picked at random. The longest one is enough for an election. */
+/** Upper bounds on a reordered message's delay, in nanoseconds. One is picked at random. The largest is long enough for an election to take place. */
 const lateMaxNs = [100e6, 100e6, 100e6, 5e9] as const;
 const duplicateMaxNs = 10e6;
-/** The maximum delay of a TCP segment that arrives after later ones, in nanoseconds. The sender repeats a segment after this time. */
+/** The maximum delay of an out-of-order TCP segment, in nanoseconds. After this long, the sender retransmits the segment. */
 const segmentLateMaxNs = 200e6;
 
 /** One direction of a link between two hosts. */
 export class VirtualLink {
   readonly from: string;
   readonly to: string;
-  /** The number of calls of `cut` without a `heal`. The link is open if this number is 0. */
+  /** The number of `cut` calls without a matching `heal`. The link is up when this is 0. */
   cuts = 0;
   /** The combined conditions of a degraded link. Null if the link is not degraded. */
   degradation: Degradation | null = null;
@@ -29,12 +29,12 @@ export class VirtualLink {
     delayedNs: 0,
     lostAnswers: 0,
   } satisfies LinkTraffic;
-  /** The ports of `to` to which `from` has connected. */
+  /** The ports on `to` that `from` has connected to. */
   readonly ports = new Set<number>();
   /** The time at which the bandwidth queue will be empty. */
   queueEndNs = 0;
   readonly #conditions = new Map<string, LinkCondition>();
-  /** The random numbers of this link. Each link has its own, so that traffic on other links does not change them. */
+  /** This link's random number generator. Each link has its own, so traffic on one link does not perturb another link's random sequence. */
   readonly random: Random;
 
   constructor(from: string, to: string, random: Random) {
@@ -65,7 +65,7 @@ export class VirtualLink {
 
 /** The delays that a degraded link adds to a message and to its duplicate. */
 interface Fate {
-  /** The delay of a message that others overtake; 0 if it is on time. */
+  /** The extra delay that lets other messages overtake this one; 0 if the message is on time. */
   readonly lateNs: number;
   /** The time between the message and its duplicate; 0 if there is none. */
   readonly againNs: number;
@@ -81,10 +81,7 @@ export class Degradation {
     this.#link = link;
   }
 
-  /**
-   * Adds a transmission to the bandwidth queue. Returns the delay that the conditions of the link cause, in addition to the latency of the
-   * network.
-   */
+  /** Adds a transmission to the bandwidth queue. Returns the delay that the link's conditions add to the network latency. */
   extraDelayNs(nowNs: number, byteCount: number): number {
     let extraNs = this.#queueNs(nowNs, byteCount);
     for (const delays of this.#condition.delays) extraNs += drawDelayNs(delays, this.#link.random);
@@ -95,7 +92,7 @@ export class Degradation {
     return extraNs;
   }
 
-  /** Draws the delay of a message, and that of its duplicate. Returns null if the message is lost. */
+  /** Picks random delays for a message and its duplicate. Returns null if the message is lost. */
   fate(nowNs: number): Fate | null {
     const { traffic } = this.#link;
     traffic.messages += 1;
@@ -110,8 +107,8 @@ export class Degradation {
   }
 
   /**
-   * Draws the delay of a TCP segment that arrives after later ones. Returns 0 if the segment is on time, and null if it is lost. Duplicates are
-   * only counted, because the receiver discards them. The bandwidth queue loses nothing, because senders limit their rate.
+   * Picks a random reordering delay for a TCP segment. Returns 0 if the segment is on time, or null if it is lost. Duplicates are only counted,
+   * because the receiver would discard them. The bandwidth queue never drops segments, because TCP senders throttle themselves.
    */
   segmentLateNs(): number | null {
     const { traffic } = this.#link;
@@ -127,7 +124,7 @@ export class Degradation {
     return Math.min(segmentLateMaxNs, this.#lateNs());
   }
 
-  /** Decides whether the next answer of a server is lost. The connection is lost together with the answer. */
+  /** Decides whether the server's next response is lost. Losing the response also breaks the connection. */
   losesAnswer(): boolean {
     if (!this.#draw(this.#condition.lostAnswerRatio)) return false;
     this.#link.traffic.lostAnswers += 1;

@@ -13,63 +13,60 @@ import { VirtualLink } from './link.ts';
 import type { VirtualProcess } from './process.ts';
 import { SocketTable } from './sockets.ts';
 
-/** Virtual hosts and the connections between them, modelled on TCP. All random choices follow from one seed. */
+/** Virtual hosts and the connections between them, modelled on TCP. All random choices derive from a single seed. */
 export interface MemoryNetwork {
-  /** The network of a host, as one of its processes uses it. The first call creates the host. */
+  /** Returns the `Network` for a process on the named host. The first call creates the host. */
   host(name: string, process?: VirtualProcess): Network;
-  /** The sockets of a process on a host. */
+  /** Returns the `Sockets` for a process on a host. */
   sockets(host: string, process: VirtualProcess): Sockets;
-  /** Gives a host a new address, which replaces the old one. The first address of a host is its name. Functions such as `cut` always use the name. */
+  /** Replaces a host's address. A host's initial address is its name. Methods such as `cut` always identify hosts by name. */
   readdress(host: string, address: string): void;
   /** Cuts the link from `from` to `to`. Each cut needs its own `heal`. */
   cut(from: string, to: string): void;
-  /** Undoes one cut. A connection resumes with its next retransmission, not at once. */
+  /** Undoes one cut. Connections resume at their next retransmission, not immediately. */
   heal(from: string, to: string): void;
   /**
-   * Degrades a link until `restore` is called for the same fault. Several conditions add up. Messages that are already under way are not affected.
+   * Degrades a link until `restore` is called for the same fault. Conditions are cumulative. Messages already in flight are not affected.
    *
-   * For connections of the interface `Network`, a link can lose, duplicate and reorder messages, as with datagrams. This breaks the contract of
-   * the interface on purpose. Use it only between programs that tolerate it, such as the peers of the Raft library, and not for client calls. It
-   * affects whole messages (the content of one `write`), never the opening or the end of a connection. Delay and bandwidth keep the order of the
-   * messages.
+   * On `Network` connections, a degraded link can lose, duplicate and reorder messages as if they were datagrams. This deliberately violates the
+   * `Network` contract, so use it only between programs that tolerate it, such as the Raft library's peers, and not for client calls. It affects
+   * whole messages (the data passed to a single `write`), never connection setup or teardown. Delays and bandwidth limits preserve message order.
    *
-   * For sockets, the same conditions only cause delays, as with TCP: lost data is sent again.
+   * On sockets, the same conditions only cause delays, because lost data is retransmitted as in TCP.
    */
   degrade(fault: string, from: string, to: string, condition: LinkCondition): void;
   restore(fault: string, from: string, to: string): void;
-  /** Counters of the transmissions from `from` to `to`. */
+  /** Returns the transmission counters for the link from `from` to `to`. */
   traffic(from: string, to: string): LinkTraffic;
-  /** The ports of `to` to which `from` has tried to connect so far. */
+  /** The ports on `to` that `from` has tried to connect to so far. */
   portsUsed(from: string, to: string): readonly number[];
-  /** Ends all processes of the host. Peers see their connections end. */
+  /** Kills all processes on the host. Peers see their connections close. */
   crash(host: string): void;
   /**
-   * Cuts the power of the host. Peers are not told, and everything sent to it is lost until `powerOn`. After that the host answers old
+   * Cuts power to the host. Peers are not notified, and everything sent to the host is lost until `powerOn`. After that, the host responds to old
    * connections with a reset.
    */
   powerLoss(host: string): void;
-  /** Switches the power of the host on. Does nothing if it is on already. */
+  /** Powers the host on. Does nothing if it is already on. */
   powerOn(host: string): void;
 }
 
 export interface MemoryNetworkOptions {
   /** The latency of one transmission. */
   readonly latency?: Delays;
-  /**
-   * Decides single transmissions on links that are not cut, in place of `latency`: the nanoseconds until arrival, or `lostTransmission`.
-   */
+  /** Overrides `latency` for each transmission on a link that is not cut. Returns the delay in nanoseconds, or `lostTransmission`. */
   readonly decide?: (link: VirtualLink, kind: TransmissionKind, byteCount: number) => number;
-  /** The rate at which received pieces are split into two parts: 16 means one piece in 16, and 0 means none. */
+  /** How often a received chunk is split in two: 16 means one chunk in 16, and 0 means never. */
   readonly splitOneIn?: number;
-  /** The time limit for an unanswered connection attempt, in milliseconds. The attempt then fails with ETIMEDOUT. */
+  /** The connection timeout in milliseconds. An attempt that goes unanswered for this long fails with ETIMEDOUT. */
   readonly connectTimeoutMs?: number;
-  /** The maximum pause between two retransmissions, in milliseconds. */
+  /** The maximum interval between retransmissions, in milliseconds. */
   readonly retransmitMaxMs?: number;
-  /** The time limit for the acknowledgement of sent data, in milliseconds. The connection then fails with ETIMEDOUT. */
+  /** How long sent data may go unacknowledged before the connection fails with ETIMEDOUT, in milliseconds. */
   readonly giveUpMs?: number;
 }
 
-/** The defaults of Linux, with the latency of a local network. */
+/** Linux defaults, with LAN latency. */
 const defaults = {
   latency: { kind: 'uniform', minNs: 50_000, maxNs: 500_000 },
   splitOneIn: 16,
@@ -79,10 +76,7 @@ const defaults = {
 } satisfies MemoryNetworkOptions;
 const retransmitFirstNs = 200e6;
 const connectAgainFirstNs = 1e9;
-/**
- * The latency between two sockets of one host, in nanoseconds. It is constant, so everything that is written at the same time arrives at the same
- * time.
- */
+/** The latency between two sockets on the same host, in nanoseconds. It is constant, so simultaneous writes arrive simultaneously. */
 const loopbackNs = 5_000;
 const firstFreePort = 49_152;
 const lastPort = 65_535;
@@ -95,9 +89,9 @@ interface Host {
   readonly sockets: SocketTable;
 }
 
-/** A listener for one kind of connection: those of the interface `Network`, or sockets. */
+/** A listener for either `Network` connections or sockets. */
 interface HostListener<End> {
-  /** Makes the server's end of a connection. */
+  /** Creates the server end of a connection. */
   answer(out: Pipe, client: End): End;
 }
 
@@ -113,7 +107,7 @@ interface Route {
   readonly back: VirtualLink;
   /** The host at the address. Undefined if there is none. */
   readonly target: Host | undefined;
-  /** Whether the address still belongs to the host to which it belonged when the connection began. */
+  /** Whether the address still belongs to the same host as when the connection was initiated. */
   readonly holds: () => boolean;
 }
 
@@ -121,7 +115,7 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
   const settings = { ...defaults, ...options };
   const hosts = new Map<string, Host>();
   const links = new Map<string, Map<string, VirtualLink>>();
-  /** The name of the host at each address that `readdress` has assigned or removed. Null if the address is unused. */
+  /** Maps each address that `readdress` has assigned or released to its host's name, or to null if the address is unused. */
   const readdressed = new Map<string, string | null>();
 
   const decide =
@@ -154,10 +148,7 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
     giveUpNs: settings.giveUpMs * 1e6,
     repairsLosses: false,
   };
-  /**
-   * The functions of the network for connections between sockets. Segments that a degraded link loses are sent again. Connections within one host
-   * use no link.
-   */
+  /** The `Wire` for socket connections. Segments lost on a degraded link are retransmitted. Connections within a host bypass the links. */
   const socketWire: Wire = {
     ...wire,
     repairsLosses: true,
@@ -188,7 +179,7 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
       sockets: new SocketTable(name),
     }));
 
-  /** Removes the listeners and connections of a host. With `end`, the peers are told, as a kernel does for a dead process. */
+  /** Removes a host's listeners and connections. If `end` is true, the peers are notified, as they would be by the kernel when a process dies. */
   const halt = (name: string, end: boolean): void => {
     const host = hostOf(name);
     host.listeners.clear();
@@ -218,7 +209,7 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
         const route = routeFrom(name, address, hostAt(address.host));
         const client = new Endpoint(new Pipe(wire, route.there, route.back), process, [host.endpoints], null);
         client.observe(events);
-        // A process that has ended cannot open connections, so its end is closed at once.
+        // A dead process cannot open connections, so close its endpoint immediately.
         if (!process.alive) client.leave(false);
         openConnection(wire, route, client, route.target?.listeners, connectTimeoutNs);
         return client;
@@ -231,7 +222,7 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
     return {
       listen: (port, accept, reach = 'everywhere') => sockets.listen(port, process, accept, reach),
       connect: (address, events) => {
-        // A host reaches itself by its name even after its address has changed.
+        // A host can reach itself by name even after its address has changed.
         const route = routeFrom(name, address, address.host === name ? name : hostAt(address.host));
         const pipe = new Pipe(socketWire, route.there, route.back);
         const client = sockets.client(pipe, process, { host: route.there.to, port: address.port });
@@ -301,7 +292,7 @@ function bind(
   return success({ address: { host: address.host, port }, close });
 }
 
-/** Opens a connection in three steps, as TCP does. Unanswered attempts are repeated after 1 s, 2 s, 4 s and so on. */
+/** Opens a connection with a TCP-style three-way handshake. Unanswered attempts are retried after 1 s, 2 s, 4 s and so on. */
 function openConnection<End extends ClientEnd>(
   wire: Wire,
   route: Route,
@@ -349,7 +340,7 @@ function openConnection<End extends ClientEnd>(
     if (listener === undefined) fail('ECONNREFUSED', 'nothing listens there');
     else {
       const server = listener.answer(new Pipe(wire, route.back, route.there), client);
-      // The server's process may have died since it answered. Then its host does not know the connection any more.
+      // The server process may have died since it responded, in which case its host no longer recognizes the connection.
       if (listeners?.get(route.address.port) !== listener) server.leave(false);
       client.opened(server);
     }

@@ -2,7 +2,7 @@ import { assert } from '../assert.ts';
 import type { Enter } from '../event-loop.ts';
 import { WorldError } from './invariant.ts';
 
-/** The functions of the clock that a process uses. */
+/** The clock operations that a process depends on. */
 interface Schedule {
   nowNs(): number;
   schedule(delayNs: number, action: () => void): void;
@@ -14,25 +14,22 @@ interface Schedule {
 }
 
 /**
- * A program on a virtual host. All its events (timers, disk, connections) arrive through `deliver`. While the process is paused they are
- * held back in order, and after its death they are dropped.
+ * A process on a virtual host. All its timer, disk and connection events arrive through `deliver`. Events are queued in order while the process is
+ * paused, and dropped once it is dead.
  */
 export class VirtualProcess {
   readonly name: string;
   readonly #clock: Schedule;
   readonly #uncaught: ((error: unknown) => void) | null;
-  /** Runs the events of a process whose code is not written for virtual time, such as an ordinary Node.js program. Null for all other processes. */
+  /** Runs the events of a process that is unaware of virtual time, such as an ordinary Node.js program. Null for all other processes. */
   enter: Enter | null = null;
   onEnd: (() => void) | null = null;
   #state: 'running' | 'paused' | 'resuming' | 'dead' = 'running';
   #held: (() => void)[] = [];
-  /** The time at which the latest blocking call of the process ends, such as a synchronous read from the disk. */
+  /** The time at which the process's latest blocking call, such as a synchronous disk read, completes. */
   #waitsUntilNs = 0;
 
-  /**
-   * `uncaught` handles errors thrown by the code of the process, and must kill the process. If it is null, such an error ends the whole
-   * simulation.
-   */
+  /** `uncaught` handles errors thrown by the process's code and must kill the process. If it is null, such an error aborts the whole simulation. */
   constructor(name: string, clock: Schedule, uncaught: ((error: unknown) => void) | null) {
     this.name = name;
     this.#clock = clock;
@@ -43,12 +40,12 @@ export class VirtualProcess {
     return this.#state !== 'dead';
   }
 
-  /** The true time for the code of the process. During blocking calls it advances, while the clock of the simulation stands still. */
+  /** The true time as seen by the process. It advances during blocking calls even though the simulation clock does not. */
   get nowNs(): number {
     return Math.max(this.#clock.nowNs(), this.#waitsUntilNs);
   }
 
-  /** Simulates a blocking call. The next event of the process comes only after `durationNs`, but its present code goes on at once. */
+  /** Simulates a blocking call. The running code continues immediately, but the process's next event is deferred until `durationNs` has elapsed. */
   wait(durationNs: number): void {
     this.#waitsUntilNs = this.nowNs + durationNs;
     if (this.#state !== 'running') return;
@@ -61,26 +58,26 @@ export class VirtualProcess {
     else if (this.#state !== 'dead') this.#held.push(action);
   }
 
-  /** Delivers an event of the clock to the process. While the process is paused, the event is held back and may still be cancelled. */
+  /** Delivers a clock event to the process. While the process is paused, the event is queued and can still be cancelled. */
   deliverEvent(event: { readonly action: (() => void) | null }): void {
     if (this.#state !== 'running') this.deliver(() => event.action?.());
     else if (event.action !== null) this.#call(event.action);
   }
 
-  /** Pauses the process, like SIGSTOP. Virtual time goes on meanwhile. */
+  /** Pauses the process, like SIGSTOP. Virtual time keeps advancing. */
   pause(): void {
     assert(this.#state !== 'dead', 'only a live process can be paused');
     this.#state = 'paused';
   }
 
-  /** Lets a paused process go on, like SIGCONT. The events that were held back follow one by one, before newer ones. */
+  /** Resumes a paused process, like SIGCONT. Queued events are delivered one at a time, ahead of newer ones. */
   resume(): void {
     if (this.#state !== 'paused') return;
     this.#state = 'resuming';
     this.#clock.schedule(0, () => this.#deliverNextHeld());
   }
 
-  /** Ends the process at once, like SIGKILL. */
+  /** Kills the process immediately, like SIGKILL. */
   kill(): void {
     this.#state = 'dead';
     this.#held = [];
@@ -112,7 +109,7 @@ export class VirtualProcess {
       action();
     } catch (error) {
       if (this.#uncaught === null || error instanceof WorldError) throw error;
-      // The process may have ended itself before it threw.
+      // The process may have exited before it threw.
       if (this.alive) this.#uncaught(error);
     }
   }

@@ -18,8 +18,8 @@ import {
 } from '../network.ts';
 
 /**
- * Serves client calls over a virtual network, so that faults of the network affect them. A message is its length, then JSON. As with HTTP,
- * connections are reused and carry one call at a time.
+ * Serves client calls over a virtual network so that they are subject to network faults. Messages are length-prefixed JSON. As in HTTP, connections
+ * are reused and carry one call at a time.
  */
 export function networkRequestServer(network: Network): RequestServer {
   return {
@@ -30,7 +30,8 @@ export function networkRequestServer(network: Network): RequestServer {
 }
 
 /**
- * The client side of `networkRequestServer`. A request is written only when the connection is open, so a refused request was never sent.
+ * The client side of `networkRequestServer`. A request is written only once the connection is open, so a refused connection means the request was
+ * never sent.
  */
 export function networkRequestClient(network: Network, clock: Clock): RequestClient {
   const idle = new Map<string, ClientConnection[]>();
@@ -88,7 +89,7 @@ function serveConnection(connection: Connection, handler: ApiHandler): void {
 }
 
 interface PoolEvents {
-  /** Called when the connection can take the next call. */
+  /** Called when the connection is ready for the next call. */
   free(): void;
   gone(): void;
 }
@@ -143,7 +144,7 @@ class ClientConnection {
     if (this.#opened) this.#sendRequest();
   }
 
-  /** Closes the connection. A pending call fails. */
+  /** Closes the connection and fails the pending call, if any. */
   abandon(code: string, reason: string): void {
     this.#pool.gone();
     this.#connection.close();
@@ -175,14 +176,11 @@ function frameOf(message: ApiRequest | ApiResponse): Uint8Array {
   return frameWriter.clear().string(JSON.stringify(message)).finish();
 }
 
-/**
- * Assembles the messages of a connection from received pieces. There is only one message at a time, because each is answered before the next one
- * is sent.
- */
+/** Reassembles a connection's messages from received chunks. At most one message is in flight, because each is answered before the next is sent. */
 class FrameReader {
   #pieces: Uint8Array = nothing;
 
-  /** Returns the text of a message when it is complete, otherwise null. */
+  /** Consumes a chunk. Returns the message text once it is complete, or null until then. */
   take(bytes: Uint8Array): string | null {
     this.#pieces = this.#pieces.length === 0 ? bytes : new ByteWriter().raw(this.#pieces).raw(bytes).finish();
     const { length } = this.#pieces;

@@ -7,11 +7,11 @@ import type { Pipe, PipeEnd, Segment } from './connection.ts';
 import { invariant } from './invariant.ts';
 import type { VirtualProcess } from './process.ts';
 
-/** Maximum number of bytes that the kernels of both hosts hold for one direction: a send buffer and a receive buffer of 64 KiB each. */
+/** The maximum number of bytes buffered in one direction by the two hosts' kernels: a 64 KiB send buffer plus a 64 KiB receive buffer. */
 const kernelBytes = 128 * 1024;
-/** The maximum number of bytes that are sent or read at once. */
+/** The maximum number of bytes sent or read in one chunk. */
 const pieceBytes = 64 * 1024;
-/** The range of ports from which the host chooses one for a client, or for a listener on port 0. Linux has the same range. */
+/** The ephemeral port range, used for clients and for listeners on port 0. It matches the range on Linux. */
 const [firstFreePort, lastFreePort] = [32_768, 60_999];
 
 /** The sockets of one host. */
@@ -45,7 +45,7 @@ export class SocketTable {
     return success({ port, close: () => listener.close() });
   }
 
-  /** Makes the client's end of a connection. */
+  /** Creates the client end of a connection. */
   client(out: Pipe, process: VirtualProcess, remote: Address): SocketEnd {
     const port = this.#freePort();
     const client = new SocketEnd(out, process, this, { host: this.#host, port }, remote, null);
@@ -62,13 +62,13 @@ export class SocketTable {
     if (this.#clients.get(end.local.port) === end) this.#clients.delete(end.local.port);
   }
 
-  /** Removes all sockets. With `end`, the peers are told, as a kernel does for a dead process. */
+  /** Removes all sockets. If `end` is true, the peers are notified, as they would be by the kernel when a process dies. */
   halt(end: boolean): void {
     for (const listener of [...this.listeners.values()]) listener.close();
     for (const socket of [...this.#ends]) socket.leave(end);
   }
 
-  /** Returns a free port. All ports are taken in turn, so that each is used again as late as possible. */
+  /** Returns a free port. Ports are allocated round-robin to delay reuse for as long as possible. */
   #freePort(): number {
     for (let tries = firstFreePort; tries <= lastFreePort; tries++) {
       const port = this.#nextPort;
@@ -102,13 +102,13 @@ class SocketListener {
     this.#table.publicListeners.delete(this.#address.port);
   }
 
-  /** Makes the server's end of a connection. */
+  /** Creates the server end of a connection. */
   answer(out: Pipe, client: SocketEnd): SocketEnd {
     return new SocketEnd(out, this.#process, this.#table, this.#address, client.local, this);
   }
 
   accept(socket: SocketEnd): void {
-    // The listener may have been closed before the client confirmed the connection.
+    // The listener may have been closed before the client completed the handshake.
     if (this.#isOpen) this.#accept(socket);
     else socket.close('reset');
   }
@@ -116,9 +116,9 @@ class SocketListener {
 
 type News = 'received' | 'ended' | 'failed' | 'drained';
 
-/** One end of a connection: the socket of a program, and what the kernel does for it. */
+/** One end of a connection. Models both the program's socket and the kernel state behind it. */
 export class SocketEnd implements Socket, PipeEnd {
-  /** The state of the connection in the kernel. The program may learn it later. */
+  /** The kernel's view of the connection state. The program's view may lag behind. */
   state: 'connecting' | 'open' | 'closed' = 'connecting';
   bufferedBytes = 0;
   readonly process: VirtualProcess;
@@ -126,29 +126,29 @@ export class SocketEnd implements Socket, PipeEnd {
   readonly remote: Address;
   readonly #out: Pipe;
   readonly #table: SocketTable;
-  /** The listener that accepts the connection. Null at the client's end. */
+  /** The listener that accepts the connection. Null on the client end. */
   readonly #listener: SocketListener | null;
   #events: SocketEvents | null = null;
   #peer: SocketEnd | null = null;
-  /** Bytes that the program has written and the kernel has not taken yet. */
+  /** Bytes written by the program but not yet accepted by the kernel. */
   readonly #unsent: Uint8Array[] = [];
-  /** The number of bytes that the kernels have taken and the peer's program has not read yet. */
+  /** The number of bytes in the kernel buffers that the peer program has not yet read. */
   #heldBytes = 0;
-  /** Whether the program has written more than the kernel could take, and waits for the event `drained`. */
+  /** Whether the program has written more than the kernel could accept and is waiting for the `drained` event. */
   #isBlocked = false;
-  /** Whether the program has ended its direction of the connection, and writes nothing more. */
+  /** Whether the program has shut down its write side of the connection. */
   #hasEnded = false;
-  /** Whether the kernel has told the peer that the program writes nothing more. */
+  /** Whether the kernel has notified the peer that the program has finished writing. */
   #hasSentEnd = false;
-  /** Bytes that the kernel has received and the program has not read yet. */
+  /** Bytes received by the kernel but not yet read by the program. */
   readonly #unread: Uint8Array[] = [];
   #hasReceivedEnd = false;
   #reading: 'on' | 'paused' | 'over' = 'on';
-  /** The error with which the connection broke. Null if it did not break. */
+  /** The error that broke the connection, or null if there is none. */
   #error: ChaosError | null = null;
-  /** Whether the program has closed the socket, or was told that the connection broke. */
+  /** Whether the program has closed the socket or has been notified that the connection broke. */
   #isClosed = false;
-  /** Whether an event is already scheduled that reports something to the program, such as received bytes. */
+  /** Whether a notification to the program, such as for received bytes, is already scheduled. */
   #willTell = false;
 
   constructor(
@@ -216,15 +216,15 @@ export class SocketEnd implements Socket, PipeEnd {
   }
 
   /**
-   * Detaches the socket from its process, which has died. With `end`, the kernel closes the connection. Without it, the host has lost its power,
-   * and the peer is not told.
+   * Detaches the socket from its dead process. If `end` is true, the kernel closes the connection. Otherwise the host has lost power and the peer is
+   * not notified.
    */
   leave(end: boolean): void {
     if (end) this.close();
     else this.#forget();
   }
 
-  /** Opens the client's end of the connection after the server has answered. `server` is the server's end. */
+  /** Opens the client end of the connection after the server has responded. `server` is the other end. */
   opened(server: SocketEnd): void {
     this.state = 'open';
     this.#peer = server;
@@ -232,7 +232,7 @@ export class SocketEnd implements Socket, PipeEnd {
     this.#out.receiver = server;
     server.#out.receiver = this;
     this.#out.open('establish');
-    // The event `opened` is scheduled, so that a server on the same host learns of the connection before the client.
+    // Defer the `opened` event so that a server on the same host sees the connection before the client does.
     this.#out.wire.schedule(0, () =>
       this.process.deliver(() => {
         if (!this.#isClosed) this.#events?.opened();
@@ -249,7 +249,7 @@ export class SocketEnd implements Socket, PipeEnd {
       this.#hasReceivedEnd = true;
       this.#tellSoon();
     } else if (this.#isClosed) {
-      // The peer must learn that the program has closed the socket and will never read these bytes.
+      // The program has closed the socket and will never read these bytes, so reset the connection to let the peer know.
       this.#reset();
     } else {
       this.#unread.push(segment);
@@ -286,14 +286,14 @@ export class SocketEnd implements Socket, PipeEnd {
     this.#out.reset();
   }
 
-  /** Removes the connection from the kernel, which answers the peer with a reset from now on. */
+  /** Removes the connection from the kernel. Any further segments from the peer are answered with a reset. */
   #forget(): void {
     this.state = 'closed';
     this.#table.remove(this);
     this.#out.drop();
   }
 
-  /** Gives the kernel as many of the written bytes as it takes. */
+  /** Passes as many written bytes to the kernel as it will accept. */
   #send(): void {
     if (this.state !== 'closed') {
       for (let next = this.#unsent[0]; next !== undefined; next = this.#unsent[0]) {
@@ -323,8 +323,8 @@ export class SocketEnd implements Socket, PipeEnd {
   }
 
   /**
-   * Schedules an event that reports news to the program. More bytes may arrive before this event, and one read then returns them all. So programs
-   * cannot rely on one read for each write, as in reality.
+   * Schedules a notification to the program. More bytes may arrive before it fires, in which case a single read returns them all. As with real TCP,
+   * programs cannot rely on one read per write.
    */
   #tellSoon(): void {
     if (this.#willTell || this.#news() === null) return;
@@ -363,10 +363,7 @@ export class SocketEnd implements Socket, PipeEnd {
     }
   }
 
-  /**
-   * Returns received bytes to the program: at most 64 KiB, and now and then only a part of them. The peer can then send the same number of further
-   * bytes.
-   */
+  /** Reads up to 64 KiB of received bytes for the program, with an occasional short read. This frees the same amount of buffer space for the peer. */
   #read(): Uint8Array {
     const unread = this.#unread;
     let count = 1;

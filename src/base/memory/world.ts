@@ -15,13 +15,13 @@ import { type MemoryNetwork, type MemoryNetworkOptions, memoryNetwork } from './
 import type { VirtualProcess } from './process.ts';
 import { networkRequestClient, networkRequestServer } from './requests.ts';
 
-/** A simulated world of hosts. Everything in it follows from one seed. */
+/** A simulated world of hosts, fully determined by a single seed. */
 export interface MemoryWorld {
   readonly clock: VirtualClock;
-  /** Random numbers for the code that controls the simulation. Drawing them changes nothing in the simulated world. */
+  /** A random stream for the code that drives the simulation. Drawing from it does not affect the simulated world. */
   readonly random: Random;
   readonly network: MemoryNetwork;
-  /** Returns the host with this name. The first call creates it. Clients must not run on the hosts of the nodes. */
+  /** Returns the named host, creating it on first use. Clients must not share a host with a node. */
   host(name: string): MemoryHost;
 }
 
@@ -30,26 +30,26 @@ export interface MemoryHost {
   readonly name: string;
   readonly disk: MemoryDisk;
   /**
-   * Starts a process on the host, and returns the interfaces that the process uses. The previous process must be dead. `uncaught` receives errors
-   * that the new process throws, and must call `crash`. Without `uncaught`, such an error ends the simulation.
+   * Starts a process on the host and returns the interfaces it uses. The previous process must be dead. `uncaught` receives errors thrown by the new
+   * process and must call `crash`. If `uncaught` is omitted, such an error aborts the simulation.
    */
   start(uncaught?: (error: unknown) => void): HostPorts;
-  /** Kills the process, like SIGKILL. Written data stays, even if it was not synced. Peers see their connections end. */
+  /** Kills the process, like SIGKILL. Written data survives, even if it was not synced. Peers see their connections close. */
   crash(): void;
   /**
-   * Cuts the power, even if no process runs. Unsynced writes are kept or lost at random. Peers are not told, and messages to the host are
-   * lost until the next `start`.
+   * Cuts the power, whether or not a process is running. Unsynced writes are randomly kept or lost. Peers are not notified, and messages to the host
+   * are lost until the next `start`.
    */
   powerLoss(): void;
   /** Stops the process until `resume` is called, like SIGSTOP. */
   pause(): void;
-  /** Lets a paused process go on, like SIGCONT. */
+  /** Resumes a paused process, like SIGCONT. */
   resume(): void;
-  /** Makes the clock of the host wrong. To correct it, set the rate to 1 and jump by `-wallAheadMs()`. */
+  /** Skews the host's clock. To undo the skew, set the rate to 1 and jump by `-wallAheadMs()`. */
   setClock(change: ClockChange): void;
-  /** The clocks of the host: monotonic nanoseconds, and milliseconds since 1970. */
+  /** Reads the host's clocks: monotonic time in nanoseconds, and wall-clock time in milliseconds since the Unix epoch. */
   readClock(): { readonly nowNs: number; readonly wallMs: number };
-  /** The milliseconds by which the wall clock of the host is ahead of true time. */
+  /** How far the host's wall clock is ahead of true time, in milliseconds. */
   wallAheadMs(): number;
 }
 
@@ -57,7 +57,7 @@ export interface MemoryHost {
 export interface HostPorts {
   readonly clock: Clock;
   readonly disk: Disk;
-  /** The files of `disk`, with calls like those of an operating system. They serve programs that are not written for the interface of `disk`. */
+  /** An OS-style file system view of `disk`, for programs that are not written against the `Disk` interface. */
   readonly files: FileSystem;
   readonly network: Network;
   readonly sockets: Sockets;
@@ -71,7 +71,7 @@ export interface MemoryWorldOptions {
   readonly disk?: MemoryDiskOptions;
 }
 
-/** Creates a simulated world of hosts. `seed` determines everything in it, and may also be a random stream. */
+/** Creates a simulated world of hosts, fully determined by `seed`. The seed can be a number or a random stream. */
 export function memoryWorld(seed: number | Random, options: MemoryWorldOptions = {}): MemoryWorld {
   const seeded = typeof seed === 'number' ? seededRandom(seed) : seed;
   const clock = virtualClock();

@@ -1,9 +1,7 @@
 import { assert } from '../assert.ts';
 import type { Clock, Timer } from '../clock.ts';
 
-/**
- * The clock of the machine. Time counts from the machine's start, so all its processes and containers share it. Timers never fire early.
- */
+/** The machine's real clock. Time is measured from boot, so it is shared by all processes and containers on the machine. Timers never fire early. */
 export function realClock(): Clock {
   return {
     nowNs,
@@ -17,14 +15,13 @@ export function realClock(): Clock {
 const nsPerMs = 1e6;
 const longestTimeoutMs = 0x7fff_ffff;
 
-/** Nanoseconds since the start of the machine. After 104 days the value exceeds 2^53, so it is no longer exact to the nanosecond. */
+/** Nanoseconds since boot. After 104 days the value exceeds 2^53 and loses nanosecond precision. */
 function nowNs(): number {
   return Number(process.hrtime.bigint());
 }
 
 /**
- * Sets a timer that never fires early. `setTimeout` may fire a millisecond early and is limited to 24 days, so it is called again until the timer is
- * due.
+ * Sets a timer that never fires early. `setTimeout` can fire a millisecond early and is limited to 24 days, so it is rearmed until the timer is due.
  */
 function setRealTimer(delayMs: number, fire: () => void): Timer {
   assert(Number.isFinite(delayMs) && delayMs >= 0, () => `a timer's delay is finite and not negative: ${delayMs}`);

@@ -6,16 +6,16 @@ import { type DirectoryLock, directoryInUse } from '../disk.ts';
 import { asChaosError, type Callback, failure, success } from '../errors.ts';
 
 /**
- * Locks a directory with a Unix socket in it, `lock-<generation>`, on which the holder listens. The kernel closes the socket when the
- * holder dies, so a new process sees at once whether the holder is alive, even in another container. Processes on other machines that share
- * the file system are not detected.
+ * Locks a directory by listening on a Unix socket inside it, named `lock-<generation>`. The kernel closes the socket when the holder dies, so a new
+ * process can tell immediately whether the holder is alive, even from another container. Processes on other machines that share the file system are
+ * not detected.
  *
- * Two processes must not both take over the lock of a dead holder. So a socket is never renamed or reused. Instead, a process creates the
- * name of the next generation with `link`, which only one process can do. The highest generation holds the lock. Its file stays after the
- * release, because another process may have listed the directory before and could otherwise take an older generation. Only a holder deletes
- * older files. A slow process may create an old generation again, but notices this when it lists the directory once more.
+ * Only one process may take over from a dead holder, so a socket is never renamed or reused. Instead, a process creates the next generation's name
+ * with `link`, which can succeed for only one process. The highest generation holds the lock. Its file is kept after release, because a process with
+ * a stale directory listing could otherwise acquire an older generation. Only the holder deletes older files. A slow process may recreate an old
+ * generation, but detects this when it lists the directory again.
  *
- * Many programs cannot copy sockets, so `release` replaces the socket by an empty file. A killed holder leaves its socket behind.
+ * Many programs cannot copy sockets, so `release` replaces the socket with an empty file. A holder that is killed leaves its socket behind.
  */
 export function lockDirectory(directory: string, done: Callback<DirectoryLock>): void {
   acquire(directory).then(
@@ -30,7 +30,7 @@ interface Held {
   readonly server: Server;
   /** The path of the socket that holds the lock. */
   readonly file: string;
-  /** The inode of the socket. It shows whether another file has taken the place of the socket. */
+  /** The socket's inode, used to detect whether another file has replaced it. */
   readonly inode: number;
 }
 
@@ -51,11 +51,11 @@ async function acquire(directory: string): Promise<Held> {
   }
 }
 
-/** Whether the process that created this generation holds the lock. If so, the files of all older generations are removed. */
+/** Checks whether the process that created this generation holds the lock. If it does, removes the files of all older generations. */
 async function isHolder(directory: string, generation: number): Promise<boolean> {
   const name = `lock-${generation}`;
   if (Math.max(...(await generations(directory))) > generation) {
-    // A higher generation exists. So this one had been used and removed before, and other processes have held the lock since.
+    // A higher generation exists, so this one was already used and removed, and other processes have held the lock since.
     await removed(join(directory, name));
     return false;
   }
@@ -64,13 +64,16 @@ async function isHolder(directory: string, generation: number): Promise<boolean>
   return true;
 }
 
-/** The generations of all locks in a directory. One system call lists a small directory, so the list is consistent. */
+/** Lists the generations of all locks in a directory. A small directory is read in a single system call, so the list is consistent. */
 async function generations(directory: string): Promise<number[]> {
   const names = await fs.promises.readdir(directory);
   return names.flatMap((name) => lockName.exec(name)?.slice(1).map(Number) ?? []);
 }
 
-/** Creates the socket of a generation, or returns null if another process was faster. The socket listens before it gets its name. */
+/**
+ * Creates the socket for a generation, or returns null if another process won the race. The socket starts listening before it is linked to its final
+ * name.
+ */
 async function claim(directory: string, generation: number): Promise<Server | null> {
   const name = `lock-${generation}.${randomBytes(8).toString('hex')}`;
   const server = await listening(directory, name);
@@ -81,7 +84,7 @@ async function claim(directory: string, generation: number): Promise<Server | nu
   } catch (error) {
     await closed(server);
     await removed(join(directory, name));
-    // EEXIST: another process was faster. ENOENT: a holder has removed the temporary file.
+    // EEXIST: another process won the race. ENOENT: a holder removed the temporary file.
     if (codeOf(error) === 'EEXIST' || codeOf(error) === 'ENOENT') return null;
     throw error;
   }
@@ -94,13 +97,13 @@ async function removed(file: string): Promise<void> {
 function listening(directory: string, name: string): Promise<Server> {
   return atAddress(directory, name, (path) => {
     const server = createServer((socket) => socket.destroy());
-    // An open server would keep the process running, which a lock must not do.
+    // A lock must not keep the process alive, as an open server normally would.
     server.unref();
     return new Promise((resolve, reject) => {
       server.once('error', reject);
       server.listen({ path }, () => {
         server.off('error', reject);
-        // Later errors of the server only concern connections that it could not accept. The processes that test the lock are connected all the same.
+        // Any later server error is just a failure to accept a connection. Processes probing the lock still connect successfully.
         server.on('error', () => {});
         resolve(server);
       });
@@ -108,7 +111,7 @@ function listening(directory: string, name: string): Promise<Server> {
   });
 }
 
-/** Whether a process listens on this socket. A process that is paused or has a full queue of connections also counts. */
+/** Whether a process is listening on this socket, even if it is paused or its backlog is full. */
 function isAlive(directory: string, name: string): Promise<boolean> {
   return atAddress(directory, name, (path) => {
     return new Promise((resolve, reject) => {
@@ -127,10 +130,10 @@ function isAlive(directory: string, name: string): Promise<boolean> {
   });
 }
 
-/** The maximum length of a Unix socket's address in bytes, on the strictest system. */
+/** The maximum length of a Unix socket address in bytes, on the most restrictive platform. */
 const longestAddressBytes = 103;
 
-/** Calls `use` with the path of a socket. If the path is too long for an address, it uses a shorter one through `/proc` (Linux only). */
+/** Calls `use` with the socket's path. If the path is too long for a socket address, passes a shorter equivalent under `/proc` (Linux only). */
 async function atAddress<T>(directory: string, name: string, use: (path: string) => Promise<T>): Promise<T> {
   const path = join(directory, name);
   if (Buffer.byteLength(path) <= longestAddressBytes) return use(path);
@@ -150,11 +153,11 @@ async function free({ server, file, inode }: Held): Promise<void> {
   const empty = `${file}.${randomBytes(8).toString('hex')}`;
   try {
     await fs.promises.writeFile(empty, '', { mode: 0o600 });
-    // The file is replaced only if it is still the socket of this lock. Another node may use a new directory at the same path.
+    // Replace the file only if it is still this lock's socket. Another node may be using a new directory at the same path.
     if ((await inodeOf(file)) === inode) await fs.promises.rename(empty, file);
     else await removed(empty);
   } catch {
-    // The socket stays if the directory is gone or the disk is full. It then looks like the socket of a killed holder.
+    // If the directory was removed or the disk is full, leave the socket as it is. It will look as if the holder was killed.
     await removed(empty).catch(() => {});
   }
   await closed(server);

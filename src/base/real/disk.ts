@@ -6,9 +6,9 @@ import { asChaosError, type Callback, ChaosError, failure, success } from '../er
 import { lockDirectory } from './directory-lock.ts';
 
 /**
- * Implements the interface `Disk` for the files below `root`. Paths cannot leave this directory, except through links inside it. `makeDirectory`
- * also creates missing parents and accepts existing directories. `remove` is for files only. New files are accessible to their owner alone. Errors
- * carry the system's code, the operation and the path.
+ * Implements `Disk` for the files under `root`. Paths cannot escape `root`, except through symlinks inside it. `makeDirectory` creates missing
+ * parents and succeeds if the directory already exists. `remove` works only on files. New files are accessible only to their owner. Errors carry the
+ * OS error code, the operation and the path.
  */
 export function realDisk(root: string): Disk {
   const located = <T>(path: string, done: Callback<T>, operate: (file: string) => void): void => {
@@ -77,8 +77,8 @@ function syncDirectory(directory: string, done: Callback<void>): void {
 }
 
 /**
- * Two descriptors of the same file. Writes through `durable` are durable when the call returns. For a file that is only read, both fields hold the
- * same descriptor.
+ * Two descriptors for the same file. Writes through `durable` are durable when the call returns. For a read-only file, both fields hold the same
+ * descriptor.
  */
 interface Descriptors {
   readonly descriptor: number;
@@ -86,8 +86,8 @@ interface Descriptors {
 }
 
 /**
- * An open file, as the interface `Disk` offers it. Calls after `close` fail with EBADF. Closing waits for pending calls, because the system reuses
- * the numbers of closed descriptors: a late call could reach another file.
+ * Implements `DiskFile` for an open file. Calls after `close` fail with EBADF. `close` waits for pending calls, because the OS reuses descriptor
+ * numbers and a late call could hit a different file.
  */
 function openedFile({ descriptor, durable }: Descriptors, file: string): DiskFile {
   let underWay = 0;
@@ -142,7 +142,7 @@ function openedFile({ descriptor, durable }: Descriptors, file: string): DiskFil
   };
 }
 
-/** Reads until `bytes` is full or the file ends. It repeats the system call, which may read fewer bytes than requested. */
+/** Reads until `bytes` is full or the file ends, retrying after short reads. */
 function readAll(
   descriptor: number,
   position: number,
@@ -157,7 +157,7 @@ function readAll(
   });
 }
 
-/** Writes all bytes. It repeats the system call, which may write fewer bytes than requested. */
+/** Writes all bytes, retrying after short writes. */
 function writeAll(descriptor: number, position: number, bytes: Uint8Array, finish: SystemCallback): void {
   fs.write(descriptor, bytes, 0, bytes.length, position, (error, written) => {
     if (error !== null || written === bytes.length) finish(error);

@@ -15,14 +15,14 @@ import { join } from 'node:path';
 import { asChaosError, UsageError } from '../errors.ts';
 
 /*
- * All reading and writing in the folder of a run goes through this file, because a stranger may have made the folder: a run may come with a bug
- * report. Reading must stay in the folder and must end. Writing must change nothing else. So links are not followed, and pipes and devices are
- * not opened. The folder itself may be a link, because the user has named it.
+ * Safe access to the files of a stored run. The folder is untrusted, because it may have come with a bug report. Reads must stay inside the folder
+ * and must terminate, and writes must not affect anything outside it. Therefore symbolic links are not followed, and pipes and devices are not
+ * opened. The folder itself may be a link, because the user named it.
  */
 
 /**
- * The path of a regular file below `folder`; null if it does not exist. `path` is relative and uses `/`. Throws a UsageError `unsafe-file`
- * if the path leaves the folder, is no regular file, or has more than `mostBytes` bytes.
+ * Returns the path of a regular file under `folder`, or null if it does not exist. `path` is relative and uses `/`. Throws a UsageError with code
+ * `unsafe-file` if the path escapes the folder, or if the file is not a regular file or is larger than `mostBytes`.
  */
 export function fileIn(folder: string, path: string, mostBytes = Number.POSITIVE_INFINITY): string | null {
   const found = find(folder, path);
@@ -32,7 +32,7 @@ export function fileIn(folder: string, path: string, mostBytes = Number.POSITIVE
   return found.path;
 }
 
-/** The sorted names in a directory below `folder`; empty if it does not exist. Throws like `fileIn`. */
+/** Returns the sorted names in a directory under `folder`, or an empty list if it does not exist. Throws the same errors as `fileIn`. */
 export function namesIn(folder: string, path: string): string[] {
   const found = find(folder, path);
   if (found === null) return [];
@@ -40,13 +40,13 @@ export function namesIn(folder: string, path: string): string[] {
   return readdirSync(found.path).sort();
 }
 
-/** The sorted names of all subdirectories, without links. Empty if the directory cannot be read. */
+/** Returns the sorted names of all subdirectories, excluding symlinks. The list is empty if the directory cannot be read. */
 export function directoriesIn(directory: string): string[] {
   const directories = entriesOf(directory).filter((entry) => entry.isDirectory());
   return directories.map(({ name }) => name).sort();
 }
 
-/** The sorted relative paths of all regular files below `folder`, without links. */
+/** Returns the sorted relative paths of all regular files under `folder`, excluding symlinks. */
 export function allFilesIn(folder: string): { readonly path: string; readonly bytes: number }[] {
   const files: { path: string; bytes: number }[] = [];
   const visit = (below: string): void => {
@@ -62,8 +62,8 @@ export function allFilesIn(folder: string): { readonly path: string; readonly by
 }
 
 /**
- * Replaces a file atomically: writes a new file and renames it. Throws a UsageError `unsafe-file` if `path` is a link or a device, and the
- * system's error if the disk refuses.
+ * Replaces a file atomically by writing a new file and renaming it. Throws a UsageError with code `unsafe-file` if `path` is a symlink or a device.
+ * Disk failures are thrown as OS errors.
  */
 export function replaceFile(path: string, pieces: Iterable<string>): void {
   const { file, temporary } = createBeside(path);
@@ -76,16 +76,16 @@ export function replaceFile(path: string, pieces: Iterable<string>): void {
   }
 }
 
-/**
- * Writes the output of a command to a path that the user has named. A file is replaced as a whole (`replaceFile`); a device or pipe is written to
- * directly.
- */
+/** Writes a command's output to a user-specified path. A file is replaced atomically (see `replaceFile`); a device or pipe is written to directly. */
 export function writeOutput(path: string, pieces: Iterable<string>): void {
   if (!isStream(path)) replaceFile(path, pieces);
   else writeAndClose(openSync(path, constants.O_WRONLY | noFollow), pieces);
 }
 
-/** Checks that `writeOutput` can write to a path, and throws its error if not. Long commands call this first, so that their result is not lost. */
+/**
+ * Checks that `writeOutput` can write to `path`, and throws the same error if it cannot. Long-running commands call this up front so that their
+ * result is not lost.
+ */
 export function checkOutput(path: string): void {
   if (isStream(path)) return;
   const { file, temporary } = createBeside(path);
@@ -106,12 +106,12 @@ function writeAndClose(file: number, pieces: Iterable<string>): void {
   }
 }
 
-/** The flag with which `open` fails for symbolic links. Windows does not have it. */
+/** The flag that makes `open` fail on a symlink. Not available on Windows. */
 const noFollow = constants.O_NOFOLLOW ?? 0;
 
 /**
- * Creates a new file with a random name beside `path`. It never opens an existing file, so nobody can redirect the output by a link that was placed
- * there in advance.
+ * Creates a new file with a random name next to `path`. It never opens an existing file, so an attacker cannot redirect the output by planting a
+ * symlink.
  */
 function createBeside(path: string): { readonly file: number; readonly temporary: string } {
   const there = lstatSync(path, { throwIfNoEntry: false });
@@ -149,7 +149,7 @@ function entriesOf(directory: string): Dirent[] {
   try {
     return readdirSync(directory, { withFileTypes: true });
   } catch {
-    // The list is empty for a directory that cannot be read, because all callers can work with an incomplete list.
+    // Treat an unreadable directory as empty. All callers tolerate an incomplete list.
     return [];
   }
 }

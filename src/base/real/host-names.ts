@@ -1,17 +1,17 @@
 import dns from 'node:dns';
 import type { LookupFunction } from 'node:net';
 
-/** The time in milliseconds that a look-up of a host name waits for the name servers, before it returns their previous answer. */
+/** How long a host name lookup waits for the name servers before falling back to the cached answer, in milliseconds. */
 const patienceMs = 250;
 
 type Done = Parameters<LookupFunction>[2];
 type Answer = Parameters<Done>;
 
 /**
- * Returns a function that looks up the addresses of hosts as Node does, and remembers the answers. If the name servers are slow or down, it returns
- * the previous answer. Otherwise nodes that have lost their connections would have to wait for the name servers before they can connect again.
+ * Returns a function that resolves host names as Node does and caches the answers. If the name servers are slow or down, it falls back to the cached
+ * answer. Without this, disconnected nodes could not reconnect until the name servers responded.
  *
- * Several look-ups of one name at the same time share one request, because Node has few threads for them.
+ * Concurrent lookups of the same name share one request, because Node has only a few threads for lookups.
  */
 export function rememberingLookup(): LookupFunction {
   const known = new Map<string, Answer>();
@@ -26,7 +26,7 @@ export function rememberingLookup(): LookupFunction {
       dns.lookup(host, options, (...answer) => {
         waiting.delete(key);
         const [error] = answer;
-        // Only EAI_AGAIN means that no name server answered. Other errors are answers, such as that the host does not exist.
+        // Only EAI_AGAIN means that no name server responded. Any other error, such as an unknown host, is a real answer.
         const isAnswer = error?.code !== 'EAI_AGAIN';
         if (error === null) known.set(key, answer);
         else if (isAnswer) known.delete(key);

@@ -1,13 +1,13 @@
 /** Measures how late timers fire in this process, which shows how overloaded the machine is. */
 export interface LatenessMeter {
-  /** Returns the longest delay of a timer since the last call, in milliseconds. */
+  /** Returns the worst timer lag since the previous call, in milliseconds. */
   takeWorstMs(): number;
   stop(): void;
 }
 
 const periodMs = 50;
 
-/** Starts to measure how late timers fire. Calls `onTick` about every 50 ms. */
+/** Starts measuring timer lag. Calls `onTick` about every 50 ms. */
 export function latenessMeter(onTick: () => void = () => undefined): LatenessMeter {
   let dueMs = performance.now() + periodMs;
   let worstMs = 0;

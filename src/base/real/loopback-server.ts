@@ -5,30 +5,30 @@ import { pipeline } from 'node:stream';
 import { present } from '../assert.ts';
 import { asChaosError, ChaosError } from '../errors.ts';
 
-/** The response to a request. The server itself refuses requests that are not GET, and those from pages of other origins. */
+/** The response to a request. The server itself rejects non-GET and cross-origin requests. */
 export interface LoopbackResponse {
   readonly status: number;
   readonly type: string;
-  /** Text, or the first `bytes` bytes of a file. The file may still grow. */
+  /** A string, or the first `bytes` bytes of a file that may still be growing. */
   readonly body: string | { readonly path: string; readonly bytes: number };
   /** The value of the response's `Content-Security-Policy` header. */
   readonly policy: string;
 }
 
 export interface LoopbackServer {
-  /** The address of the first page, such as `http://127.0.0.1:7238/`. */
+  /** The root URL, such as `http://127.0.0.1:7238/`. */
   readonly url: string;
   /** Stops the server and closes all connections. */
   close(): Promise<void>;
 }
 
 const host = '127.0.0.1';
-/** Maximum size of a request's headers. It is large, because the first line may contain a long path. */
+/** The maximum size of the request headers, in bytes. It is generous because the request line may contain a long path. */
 const maxHeaderBytes = 64 * 1024;
 
 /**
- * Serves pages to a browser on this machine. `answer` gets the undecoded target of a request, and must not throw. Port 0 chooses a free
- * port. Rejects with the code `port-taken` if the port is in use.
+ * Serves pages to a browser on this machine. `answer` receives the raw, undecoded request target and must not throw. Port 0 selects a free port.
+ * Rejects with code `port-taken` if the port is in use.
  */
 export function serveOnLoopback(port: number, answer: (target: string) => LoopbackResponse): Promise<LoopbackServer> {
   const server = createServer({ maxHeaderSize: maxHeaderBytes }, (request, response) => {
@@ -57,9 +57,9 @@ export function errorAnswer(status: number, code: string, message: string): Loop
 }
 
 /**
- * Returns the error for a request that must be refused, or null if the request is allowed. Web pages of other origins must not read from this
- * server. Browsers name the origin of the page in such a request. After DNS rebinding the request contains the host name of the page, so the host
- * must be a loopback name. Any port is accepted, because the user may have a tunnel.
+ * Returns an error response if the request must be rejected, or null if it is allowed. Pages from other origins must not be able to read from this
+ * server. Browsers identify such requests with the `Origin` header. A DNS rebinding attack puts the page's host name in the `Host` header, so that
+ * header must be a loopback name. Any port is accepted, because the user may be connecting through a tunnel.
  */
 function refusalOf({ method, headers }: IncomingMessage): LoopbackResponse | null {
   if (method !== 'GET') return errorAnswer(405, 'bad-method', 'there is nothing here but to GET');
@@ -85,7 +85,7 @@ function send(response: ServerResponse, { status, type, body, policy }: Loopback
     'x-frame-options': 'DENY',
   });
   if (typeof body === 'string' || body.bytes === 0) response.end(typeof body === 'string' ? body : '');
-  // If the file ends early, the connection is cut, so that the browser notices the error.
+  // If the file is shorter than expected, the connection is aborted so that the browser notices the error.
   else pipeline(createReadStream(body.path, { end: body.bytes - 1 }), response, () => undefined);
 }
 

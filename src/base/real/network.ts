@@ -3,7 +3,7 @@ import { asChaosError } from '../errors.ts';
 import type { Network } from '../network.ts';
 import { socketNetwork } from './sockets.ts';
 
-/** Creates a `Network` that uses TCP. Its errors carry the code of the operating system, such as `ECONNREFUSED`. */
+/** Creates a TCP-based `Network`. Its errors carry the OS error code, such as `ECONNREFUSED`. */
 export function tcpNetwork(): Network {
   return socketNetwork({
     connect: (options) => tcpConnect(options),

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 
 const read = new Map<string, string>();
 
-/** The text of a script or style sheet that the build has made from `src/browser`. */
+/** Returns the contents of a script or style sheet built from `src/browser`. */
 export function pageFile(name: string): string {
   const known = read.get(name);
   if (known !== undefined) return known;

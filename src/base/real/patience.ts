@@ -6,8 +6,8 @@ const mostPatience = 10;
 const lookMs = 250;
 
 /**
- * Creates a deadline for helpers of the harness, such as containers and threads. On an overloaded machine, time counts more slowly, in proportion to
- * the number of processes that wait for a processor.
+ * Creates a deadline for the harness's helpers, such as containers and threads. On an overloaded machine, the deadline stretches in proportion to the
+ * number of processes waiting for a CPU.
  */
 export function patientDeadline(timeoutMs: number, slowdown = slowdownByLoad): Deadline {
   let leftMs = timeoutMs;
@@ -33,7 +33,7 @@ export function patientTimeout(timeoutMs: number, expire: () => void, slowdown =
   return () => clearTimeout(timer);
 }
 
-/** The number of runnable processes for each processor in the last minute, at least 1. */
+/** The one-minute load average per CPU, clamped to the range from 1 to `mostPatience`. */
 function slowdownByLoad(): number {
   const [processes = 0] = loadavg();
   return Math.min(mostPatience, Math.max(1, processes / availableParallelism()));

@@ -7,9 +7,9 @@ import { type Address, type ApiRequest, type ApiResponse, formatAddress, type Re
 type HttpClient = Pick<typeof http, 'Agent' | 'request'>;
 
 /**
- * Creates a client that sends requests over HTTP and reuses its connections. The error `connection-refused` means that no connection was
- * established, so the request was not sent. All later failures are `connection-lost`. `module` is `node:http`, or its replacement in simulations. Its
- * type is `object`, so that users of the package need no types of Node.js.
+ * Creates an HTTP client that reuses connections. A `connection-refused` error means that no connection was established, so the request was not sent.
+ * Later connection failures are reported as `connection-lost`. `module` is `node:http` or its simulated replacement. It is typed as `object` so that
+ * users of this package do not need the Node.js type definitions.
  */
 export function httpRequestClient(clock: Clock, module: object = http): RequestClient {
   const { Agent, request: send } = module as HttpClient;
@@ -36,7 +36,7 @@ export function httpRequestClient(clock: Clock, module: object = http): RequestC
   };
 }
 
-/** Starts a call. `done` is called exactly once, and never before this function returns. Returns a function that ends the call with an error. */
+/** Starts a call. `done` is called exactly once, and never before this function returns. Returns a function that aborts the call with an error. */
 function startCall(
   clock: Clock,
   { agent, send }: { readonly agent: Agent; readonly send: HttpClient['request'] },
@@ -73,14 +73,15 @@ function startCall(
     headers:
       body === undefined ? {} : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) },
   });
-  // If this process was busy, the response may have arrived without having been read. `soon` lets Node read it before the call is given up.
+  // If this process was busy, the response may have arrived but not yet been read. `soon` gives Node a chance to read it before the call is
+  // abandoned.
   const timer = clock.setTimer(timeoutMs, () =>
     clock.soon(() => {
       if (!settled) abandon('timeout', `no answer within ${timeoutMs} ms`);
     }),
   );
   sent.on('socket', (socket: Socket) => {
-    // A reused connection emits no `connect` event again, so waiting for one would leak listeners.
+    // A reused connection does not emit `connect` again, so waiting for that event would leak listeners.
     connected = !socket.connecting;
     if (connected) return;
     socket.once('connect', () => {
@@ -98,7 +99,7 @@ function startCall(
   return () => abandon('connection-lost', 'the client was closed');
 }
 
-/** The error code of a call whose connection failed. Errors of Node that begin with `HPE_` mean that the response was not valid HTTP. */
+/** Returns the error code for a call whose connection failed. Node error codes starting with `HPE_` mean that the response was not valid HTTP. */
 function codeOfLoss(error: NodeJS.ErrnoException): string {
   return error.code?.startsWith('HPE_') ? 'bad-response' : 'connection-lost';
 }

@@ -14,8 +14,8 @@ import {
 import { listenAt } from './sockets.ts';
 
 /**
- * Serves a JSON API over HTTP. The server itself answers invalid requests: status 400 if the body is not JSON, 405 for methods other than
- * GET and POST, 413 if the body exceeds 1 MiB. An error thrown by the handler is a bug and ends the process.
+ * Serves a JSON API over HTTP. The server itself rejects invalid requests: 400 if the body is not JSON, 405 for methods other than GET and POST, and
+ * 413 if the body exceeds 1 MiB. An error thrown by the handler is a bug and crashes the process.
  */
 export function httpRequestServer(): RequestServer {
   return { serve };

@@ -11,26 +11,26 @@ import {
 } from '../network.ts';
 import { rememberingLookup } from './host-names.ts';
 
-/** The functions in which TCP and TLS sockets differ. */
+/** The behaviour that differs between TCP and TLS sockets. */
 export interface SocketKind {
-  /** Opens a connection. `lookup` finds the IP address of the host. */
+  /** Opens a connection. `lookup` resolves the host name to an IP address. */
   connect(options: Address & { readonly lookup: LookupFunction }): Socket;
-  /** The event that reports a usable connection. */
+  /** The event emitted when the connection is ready for use. */
   readonly opened: 'connect' | 'secureConnect';
   /**
-   * Returns the function that handles accepted sockets. It calls `opened` with the accepted socket and the socket to use from then on, once the peer
-   * has authenticated itself. With TLS, the second socket is the encrypted one.
+   * Returns the handler for accepted sockets. Once the peer has authenticated, the handler calls `opened` with the accepted socket and the socket to
+   * use from then on. With TLS, the second socket is the encrypted one.
    */
   acceptor(opened: (accepted: Socket, used: Socket) => void): (accepted: Socket) => void;
-  /** Returns the names that the peer has proved with its certificate (`Connection.peerNames`). Called once, when the socket is open. */
+  /** Returns the authenticated names from the peer's certificate (`Connection.peerNames`). Called once, when the socket opens. */
   namesOf(socket: Socket): readonly string[] | null;
   toError(error: Error, context: string): ChaosError;
 }
 
 /**
- * Creates a `Network` that uses sockets of Node. Nagle's algorithm is off, because callers already combine small writes. `close` still sends written
- * data, but gives up if the peer accepts none of it for a second. Accepted connections are reported before the peer has authenticated itself, and
- * carry no data until then. Written bytes must not be changed afterwards.
+ * Creates a `Network` backed by Node sockets. Nagle's algorithm is disabled because callers already batch small writes. `close` flushes pending data,
+ * but gives up if the peer accepts nothing for one second. Accepted connections are reported before the peer has authenticated, but carry no data
+ * until it has. Buffers must not be modified after they are written.
  */
 export function socketNetwork(kind: SocketKind): Network {
   const lookup = rememberingLookup();
@@ -50,7 +50,7 @@ export function socketNetwork(kind: SocketKind): Network {
   };
 }
 
-/** The time in milliseconds that the peer of a closed connection has to accept the remaining data. */
+/** How long a closed connection waits for the peer to accept the remaining data, in milliseconds. */
 const closeLingerMs = 1000;
 
 function listen(
@@ -80,8 +80,8 @@ function listen(
 }
 
 /**
- * Makes a server listen at an address. Calls `done` with the actual address or the error. `endAll` must close the server's connections; it is called
- * when the server stops.
+ * Starts a server listening on `address`. Calls `done` with the bound address or an error. `endAll` is called when the server stops, and must close
+ * its connections.
  */
 export function listenAt(
   server: Server,
@@ -94,7 +94,7 @@ export function listenAt(
   server.once('error', onListenError);
   server.listen({ host: address.host, port: address.port }, () => {
     server.off('error', onListenError);
-    // An error after the start concerns only a single connection that could not be accepted. The client of that connection notices it.
+    // Once the server is listening, an error only means that a single connection could not be accepted. The affected client will notice.
     server.on('error', () => {});
     const bound = present(server.address() as AddressInfo | null, 'a server that listens has an address');
     const close = (): void => {
@@ -113,7 +113,9 @@ class SocketConnection implements Connection {
   #socket: Socket;
   #events: ConnectionEvents | null = null;
   #open = false;
-  /** The bytes that were written to an accepted connection before its peer has authenticated itself. They are sent once it has. Null afterwards. */
+  /**
+   * Bytes written to an accepted connection before the peer has authenticated. They are sent after authentication, and the field is then set to null.
+   */
   #early: Uint8Array[] | null = null;
   #closing = false;
   #broken: ChaosError | null = null;
@@ -131,7 +133,7 @@ class SocketConnection implements Connection {
     this.#early = [];
   }
 
-  /** Called when the peer of an accepted connection has authenticated itself. `socket` is the socket to use from then on. */
+  /** Called when the peer of an accepted connection has authenticated. `socket` is the socket to use from then on. */
   proved(socket: Socket): void {
     if (this.#closing) {
       socket.destroy();
@@ -149,7 +151,7 @@ class SocketConnection implements Connection {
     if (early.length > 0) this.write(...early);
   }
 
-  /** Called when the socket of an accepted connection has closed. Reports the end of the connection if the peer had not authenticated itself yet. */
+  /** Called when an accepted connection's socket closes. Reports `closed` if the peer had not yet authenticated. */
   unproved(): void {
     if (!this.#open && !this.#closing) this.#events?.closed(this.#broken);
   }
@@ -162,7 +164,7 @@ class SocketConnection implements Connection {
     this.#events = events;
   }
 
-  /** Forwards the events of the socket to the observer. */
+  /** Forwards socket events to the observer. */
   listen(): void {
     this.#socket.on(this.#kind.opened, () => {
       if (this.#open || this.#closing) return;
@@ -173,7 +175,7 @@ class SocketConnection implements Connection {
     this.#socket.on('data', (chunk: Buffer) => {
       if (!this.#closing) this.#events?.received(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
     });
-    // The peer has ended the connection. This is reported at once, because the peer would not receive anything that is written from now on.
+    // The peer has closed the connection. Report this immediately, because the peer would not receive any further writes.
     this.#socket.on('end', () => {
       if (this.#closing) return;
       this.#finish();
@@ -187,7 +189,7 @@ class SocketConnection implements Connection {
   write(...parts: readonly Uint8Array[]): void {
     if (this.#early !== null) this.#early.push(...parts);
     if (this.#early !== null || this.#closing || !this.#socket.writable) return;
-    // Corking a socket combines all writes of one turn of the event loop into one system call.
+    // Corking combines all writes from one event loop turn into a single system call.
     if (this.#socket.writableCorked === 0) {
       this.#socket.cork();
       process.nextTick(() => this.#socket.uncork());
@@ -202,7 +204,7 @@ class SocketConnection implements Connection {
     this.#finish();
   }
 
-  /** Closes the socket after the data that was written to it has been sent. */
+  /** Closes the socket after flushing pending writes. */
   #finish(): void {
     this.#closing = true;
     if (!this.#open) {

@@ -12,25 +12,25 @@ import { asChaosError, ChaosError } from '../errors.ts';
 import type { Network, TlsNetwork, TlsOptions, ValidTime } from '../network.ts';
 import { socketNetwork } from './sockets.ts';
 
-/** The certificates with which this node authenticates itself, and the time in which they are valid. */
+/** The certificates this node authenticates with, and their validity period. */
 interface Proof extends ValidTime {
   readonly secureContext: SecureContext;
   readonly options: TlsOptions;
 }
 
 /**
- * Creates a `Network` that uses TLS 1.3. Both sides of a connection must show a certificate of the same authority. Certificates contain names of
- * nodes, not of hosts, so the user of a connection must compare `peerNames` with the expected node.
+ * Creates a `Network` that uses TLS 1.3. Both sides of a connection must present a certificate from the same CA. Certificates identify nodes rather
+ * than hosts, so the caller must check `peerNames` against the expected node.
  */
 export function tlsNetwork(initial: TlsOptions): TlsNetwork {
   let proof = proofOf(initial);
   const servers: Server[] = [];
-  /** The open connections, each with the certificates that this node used for it and the function that ends it. */
+  /** The open connections. Each entry holds the certificates this node used and a function that closes the connection. */
   const made = new Set<{ readonly by: Proof; readonly end: () => void }>();
 
   /**
-   * Returns the function that starts TLS on accepted TCP connections. The caller must limit the number of connections, and the time that each peer
-   * has to authenticate itself.
+   * Returns a function that starts TLS on an accepted TCP connection. The caller must limit the number of connections and how long each peer may take
+   * to authenticate.
    */
   const acceptor = (opened: (accepted: Socket, used: Socket) => void): ((accepted: Socket) => void) => {
     const proving = new Map<string, { readonly accepted: Socket; readonly by: Proof }>();
@@ -77,7 +77,7 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
     };
     const connection = network.connect(address, { ...events, closed });
     const end = (): void => {
-      // The end of the connection is reported before the connection is closed. So the caller writes all further bytes to its next connection.
+      // Report `closed` before actually closing, so that the caller sends any further writes on its next connection.
       closed(null);
       connection.close();
     };
@@ -109,13 +109,13 @@ function farEndOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress} ${remotePort}`;
 }
 
-/** Matches the error codes of the operating system, such as `ECONNRESET`. All other codes concern certificates and the TLS protocol. */
+/** Matches OS error codes such as `ECONNRESET`. All other codes indicate certificate or TLS protocol errors. */
 const systemCode = /^E[A-Z\d]+$/;
 
 function proofOf(options: TlsOptions): Proof {
   const { certificate, key, authority } = options;
   try {
-    // `certificatesOf` throws for an invalid certificate. TLS itself would ignore the certificate and then trust nobody.
+    // `certificatesOf` throws on an invalid certificate. The TLS library would silently ignore it and then trust no peer.
     const authorities = certificatesOf(authority);
     const secureContext = createSecureContext({ cert: certificate, key, ca: authority, minVersion: 'TLSv1.3' });
     const chain = certificatesOf(certificate);
@@ -134,13 +134,16 @@ function proofOf(options: TlsOptions): Proof {
   }
 }
 
-/** All certificates of a text. Throws if the first one is invalid, or if there is none. */
+/** Parses all certificates in a PEM string. Throws if the first one is invalid or if there are none. */
 function certificatesOf(pem: string): readonly X509Certificate[] {
   const texts = pem.match(/-----BEGIN [^-]*CERTIFICATE-----[^-]+-----END [^-]*CERTIFICATE-----/g) ?? [pem];
   return texts.map((text) => new X509Certificate(text));
 }
 
-/** The DNS names of a certificate, or its common name if it has no DNS names. Empty if a name is ambiguous, which OpenSSL shows by quoting it. */
+/**
+ * Returns a certificate's DNS names, or its common name if it has none. Returns an empty list if any name is ambiguous, which OpenSSL indicates by
+ * quoting it.
+ */
 function namesOf(certificate: X509Certificate | undefined): readonly string[] {
   if (certificate === undefined || certificate.subjectAltName?.includes('"')) return [];
   const alternatives = certificate.subjectAltName?.split(', ') ?? [];

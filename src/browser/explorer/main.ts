@@ -7,10 +7,10 @@ import { drawProperties, drawSearch } from './properties.ts';
 import { drawState } from './state.ts';
 
 let lifelines: readonly string[] = [];
-/** The state that is currently shown, with the path to it. Null while the first one is loading. */
+/** The currently displayed state and the path to it. Null while the first state is loading. */
 let place: PlaceAnswer | null = null;
 let search: SearchAnswer | null = null;
-/** Counts the requests for states, so that a late answer to an earlier request can be ignored. */
+/** Counts state requests so that stale responses can be ignored. */
 let requests = 0;
 
 async function ask<Answer>(path: string): Promise<Answer> {
@@ -23,14 +23,14 @@ async function ask<Answer>(path: string): Promise<Answer> {
 function complain(thrown: unknown): void {
   const problem = byId('problem');
   problem.hidden = false;
-  // A TypeError comes from `fetch` and means that the server does not answer.
+  // A TypeError comes from `fetch` and means that the server is not responding.
   problem.textContent =
     thrown instanceof Error && !(thrown instanceof TypeError)
       ? `This path cannot be shown: ${thrown.message}. Start over, or choose a step of another path.`
       : 'The program behind this page does not answer: is “raft-chaos model explore” still running?';
 }
 
-/** Shows the state that the page's address refers to. */
+/** Shows the state identified by the page URL. */
 async function show(): Promise<void> {
   const request = ++requests;
   let found: PlaceAnswer;
@@ -117,7 +117,7 @@ function actionFor(key: string): (() => unknown) | undefined {
   return button === undefined ? shortcuts.get(key) : () => button.click();
 }
 
-/** Requests the progress of the search every 500 ms until it has ended. */
+/** Polls the search progress every 500 ms until the search finishes. */
 async function follow(): Promise<void> {
   try {
     search = await ask<SearchAnswer>('/api/search');

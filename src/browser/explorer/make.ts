@@ -1,6 +1,6 @@
 /**
- * The value of an attribute. A function becomes a listener for the event with this name. `true` sets an attribute without a value; `null`
- * and `false` leave it out.
+ * An attribute value. A function is registered as a listener for the event of the same name. `true` sets the attribute with no value; `null` and
+ * `false` omit it.
  */
 type Attribute = string | boolean | null | (() => void);
 type Child = Node | string | null | readonly Child[];
@@ -32,7 +32,7 @@ export function items(texts: readonly string[]): readonly HTMLLIElement[] {
   return texts.map((text) => make('li', {}, text));
 }
 
-/** Text that is only meant for screen readers. */
+/** Creates text that is exposed only to screen readers. */
 export function unseen(text: string): HTMLElement {
   return make('span', { class: 'hidden' }, text);
 }

@@ -1,6 +1,6 @@
 import type { StepAnswer } from '../../model/explorer/api.ts';
 
-/** A path through the model as it appears in the page's address: the fingerprints of its states. */
+/** A path through the model as encoded in the page URL: a list of state fingerprints. */
 export type Fingerprints = readonly string[];
 
 export function fingerprintsIn(steps: readonly StepAnswer[]): Fingerprints {

@@ -6,7 +6,7 @@ import { linkToPath } from './paths.ts';
 import { wordsHere } from './words.ts';
 
 export function drawSearch({ words, states, unique, depth, seconds }: SearchAnswer): void {
-  // The text is only written if it has changed, because screen readers announce every write.
+  // Write the text only if it has changed, because screen readers announce every write.
   if (byId('search-words').textContent !== words) byId('search-words').textContent = words;
   const facts = Object.entries({ states, unique, depth, seconds: Math.round(seconds) });
   byId('search').replaceChildren(
@@ -16,7 +16,7 @@ export function drawSearch({ words, states, unique, depth, seconds }: SearchAnsw
 
 const titles = { always: 'Always', sometimes: 'Sometimes', eventually: 'Eventually, on every path' } as const;
 
-/** Shows whether each property holds in the current state, and what the search has found. `search` is null before its first result. */
+/** Shows whether each property holds in the current state, and what the search has found. `search` is null until the first search result arrives. */
 export function drawProperties({ properties, path }: PlaceAnswer, search: SearchAnswer | null): void {
   const drawn = Object.entries(titles).flatMap(([expectation, title]) => {
     const items = properties.flatMap((property, at) => {
@@ -26,7 +26,7 @@ export function drawProperties({ properties, path }: PlaceAnswer, search: Search
     return items.length === 0 ? [] : [make('h3', {}, title), make('ul', {}, items)];
   });
   const place = byId('properties');
-  // The new content. If it equals the present content, the page is not changed, so that readers do not lose their place or the focus.
+  // Leave the page alone if the content is unchanged, so that readers do not lose their place or focus.
   const now = make('div', {}, drawn);
   if (place.innerHTML === now.innerHTML) return;
   const focused = placeOfFocus(place.querySelectorAll('a'));

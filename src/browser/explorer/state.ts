@@ -36,14 +36,14 @@ function drawNow({ path, withinBoundary, changes, actions }: PlaceAnswer): void 
   );
 }
 
-/** Shows a state for which the model only has lines of text. Lines that have just changed are highlighted. */
+/** Renders a state that the model describes only as lines of text. Lines that have just changed are highlighted. */
 function lines({ state, changes }: PlaceAnswer): HTMLElement {
   const all = state?.kind === 'lines' ? state.lines : [];
   const drawn = all.map((line) => make('li', { class: changes.includes(line) ? 'changed' : null }, line));
   return make('ul', { class: 'lines' }, drawn);
 }
 
-/** Draws a node. `before` is the same node before the last step, or null at the beginning. */
+/** Draws a node's card. `before` is the same node before the last step, or null in the initial state. */
 function card(node: NodeCard, before: NodeCard | null): HTMLElement {
   const { name, tone, status, facts, log, timers, more } = node;
   const markOf = (value: string, old: string | undefined): string => {
@@ -74,7 +74,7 @@ function card(node: NodeCard, before: NodeCard | null): HTMLElement {
   );
 }
 
-/** Draws a log as in the Raft paper: a box for each entry with its term, and a colour for each term. */
+/** Draws a log as in the Raft paper: one box per entry, labelled and coloured by term. */
 function logBoxes(entries: readonly LogBox[], before: readonly LogBox[] | null): HTMLElement {
   if (entries.length === 0) return make('p', { class: 'empty' }, 'log: empty');
   const boxes = entries.map((entry, at) => {

@@ -1,8 +1,8 @@
 import type { PropertyHere } from '../../model/explorer/api.ts';
 
 /**
- * Describes a property in the current state. Null if there is nothing remarkable, such as a property that holds as expected. `step` is
- * the number of the current step.
+ * Describes a property in the current state. Returns null if there is nothing to report, for example if the property holds as expected. `step` is the
+ * current step number.
  */
 export function wordsHere(
   { expectation, holds, decidedAt }: PropertyHere,

@@ -36,7 +36,7 @@ function drawTrend(id: string, { type, series, y, label, x = {}, plugins = [], t
   });
 }
 
-/** A chart plugin that draws a sign for the verdict of each night above the bar of that night. */
+/** A chart plugin that draws each night's verdict symbol above its bar. */
 const signs: Plugin<ChartKind> = {
   id: 'signs',
   afterDatasetsDraw({ ctx, chartArea, scales: { x } }) {
@@ -54,7 +54,7 @@ const signs: Plugin<ChartKind> = {
 
 function drawVerdicts(): void {
   /**
-   * Returns the bars for one kind of run. Small counts get a minimum height, so that they stay visible beside large ones. A count of zero has no
+   * Returns the bars for one kind of run. Bars have a minimum height so that small counts stay visible next to large ones. A count of zero gets no
    * bar.
    */
   const bars = (name: 'failed' | 'disturbed', colour: string): Series => {
@@ -121,5 +121,5 @@ if (document.getElementById('recovery') !== null) drawRecovery();
 drawSuccesses();
 keepPainted();
 
-/** The charts of the page. Available as `raftChaos.charts`, for tests and for custom analyses in the browser's console. */
+/** The page's charts, exposed as `raftChaos.charts` for tests and for ad hoc analysis in the browser console. */
 export { charts };

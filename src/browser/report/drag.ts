@@ -3,7 +3,7 @@ import type { ChartKind, PageChart } from '../charts.ts';
 import { property } from '../colours.ts';
 import { data } from './data.ts';
 
-/** The range that the user is selecting with the mouse, in pixels of the chart. */
+/** The range being selected with the mouse, in chart pixels. */
 let dragged: { readonly chart: PageChart; readonly from: number; to: number } | null = null;
 
 /** Highlights the range that is being selected. */
@@ -20,8 +20,8 @@ export const selection: Plugin<ChartKind> = {
 };
 
 /**
- * Lets the user select a range of a chart with the mouse, and passes it to `show` in seconds. Touch is ignored, because it scrolls the
- * page.
+ * Lets the user drag across a chart with the mouse to select a range, which is passed to `show` in seconds. Touch input is ignored because it scrolls
+ * the page.
  */
 export function dragToZoom(chart: PageChart, show: (from: number, to: number) => void): void {
   const { canvas } = chart;

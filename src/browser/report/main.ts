@@ -8,5 +8,5 @@ if (document.getElementById('throughput') !== null) drawRunCharts();
 keepPainted();
 enableView();
 
-/** The charts of the page. Available as `raftChaos.charts`, for tests and for custom analyses in the browser's console. */
+/** The page's charts, exposed as `raftChaos.charts` for tests and for ad hoc analysis in the browser console. */
 export { charts };

@@ -4,7 +4,7 @@ import type { ChartKind } from '../charts.ts';
 import { property } from '../colours.ts';
 import { data } from './data.ts';
 
-/** Draws faults as coloured areas with names behind the data, and anomalies as dashed lines. */
+/** Draws faults as labelled, coloured bands behind the data, and anomalies as dashed lines. */
 export const overlay: Plugin<ChartKind> = {
   id: 'overlay',
   beforeDatasetsDraw(chart) {
@@ -45,12 +45,12 @@ const shadeFaults: Draw = (context, time, { left, top, width, height }) => {
 const rowHeight = 13;
 const mostRows = 4;
 
-/** Writes the names of the faults. A name that would overlap another one moves to the next row. */
+/** Draws the fault labels. A label that would overlap another moves to the next row. */
 const nameFaults: Draw = (context, time, { left, right, top }) => {
   context.font = '11px system-ui, sans-serif';
   context.textBaseline = 'top';
   context.fillStyle = property('text');
-  /** The horizontal space that is already taken by names, in pixels, with the row of each name. */
+  /** The row and horizontal pixel range of each label drawn so far. */
   const taken: { readonly row: number; readonly from: number; readonly to: number }[] = [];
   for (const band of data.bands) {
     const from = Math.max(left, time.getPixelForValue(band.from));
@@ -84,7 +84,7 @@ const markAnomalies: Draw = (context, time, { left, right, top, bottom }) => {
     context.moveTo(x, top);
     context.lineTo(x, bottom);
     context.stroke();
-    // The name of an anomaly is left out if it would overlap the previous name.
+    // Skip an anomaly's label if it would overlap the previous one.
     if (x - last < 22) continue;
     last = x;
     context.fillText(id, x, top - 13);

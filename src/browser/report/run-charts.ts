@@ -5,7 +5,7 @@ import { data, seconds } from './data.ts';
 import { selection } from './drag.ts';
 import { overlay } from './overlay.ts';
 
-/** Draws the charts of a run, all with the same time axis. */
+/** Draws a run's charts, which share the same time axis. */
 export function drawRunCharts(): void {
   drawThroughput();
   drawLatency();
@@ -19,8 +19,8 @@ function drawThroughput(): void {
     return { label: name, colour: name, data: middles(data.throughput[name]) };
   });
   /**
-   * A chart plugin that makes each bar as wide as its interval of time. The library's own width depends on the ticks of the axis, and is too narrow
-   * in an enlarged chart.
+   * A chart plugin that makes each bar as wide as its time bucket. The Chart.js default width depends on the axis ticks and is too narrow when zoomed
+   * in.
    */
   const wideBars: Plugin<ChartKind> = {
     id: 'wideBars',
@@ -39,7 +39,7 @@ function drawThroughput(): void {
   });
 }
 
-/** The shape of the points for each outcome, so that outcomes can be recognized without colours. */
+/** The marker shape for each outcome, so that outcomes are distinguishable without colour. */
 const shapes = { ok: 'circle', fail: 'crossRot', info: 'triangle' } as const;
 
 function drawLatency(): void {
@@ -98,7 +98,7 @@ function drawOverTime(id: string, plan: Omit<ChartPlan, 'x' | 'options' | 'top'>
       offset: false,
       stacked: plan.type === 'bar',
       ticks: { maxRotation: 0, includeBounds: false, autoSkipPadding: 24 },
-      // Removes the padding that the library adds for the last label of the time axis. Without it, all charts of the page line up.
+      // Removes the padding that Chart.js adds for the last label on the time axis, so that all charts on the page line up.
       afterFit: (scale) => {
         scale.paddingLeft = 0;
         scale.paddingRight = 0;
@@ -114,7 +114,7 @@ function drawOverTime(id: string, plan: Omit<ChartPlan, 'x' | 'options' | 'top'>
   });
 }
 
-/** Turns values for intervals of time into points, each in the middle of its interval. */
+/** Converts per-bucket values to points, each centred in its time bucket. */
 function middles(values: readonly (number | null)[]): { x: number; y: number | null }[] {
   return values.map((y, at) => ({ x: (at + 0.5) * data.bucket, y }));
 }

@@ -36,15 +36,15 @@ export function enableView(): void {
   show(0, data.end);
 }
 
-/** Shows a range given as text: start and end in seconds, separated by a comma. */
+/** Shows a range given as a `start,end` string, in seconds. */
 function showRange(text: string): void {
   const [from = 0, to = data.end] = text.split(',').map(Number);
   show(from, to);
 }
 
 /**
- * Shows the part of the run from `from` to `to`, in seconds, in all charts and in the lanes, which are the rows of nodes and clients. The lanes are
- * zoomed by scaling and moving their inner SVG element.
+ * Zooms all charts and lanes to the range from `from` to `to`, in seconds. Lanes are the node and client rows; they are zoomed by scaling and
+ * shifting their inner SVG element.
  */
 function show(from: number, to: number): void {
   const width = Math.min(data.end, Math.max(data.end / 2000, to - from));
@@ -64,10 +64,7 @@ function show(from: number, to: number): void {
   drawLabels();
 }
 
-/**
- * Places the labels of the lanes within the visible part of their bars, shortened or hidden if there is no room. Also draws the time
- * axis.
- */
+/** Positions each lane label within the visible part of its bar, shortening or hiding labels that do not fit. Also draws the time axis. */
 function drawLabels(): void {
   const axis = document.querySelector('svg.axis');
   if (axis === null) return;

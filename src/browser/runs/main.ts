@@ -20,7 +20,7 @@ function filter(): void {
   byId('count').textContent = count === rows.length ? plural(count, 'run') : `${count} of ${plural(rows.length, 'run')}`;
 }
 
-/** Stores the filters in the page's address, so that links and the back button keep them. */
+/** Stores the filters in the page URL so that links and the back button preserve them. */
 function keepFilters(): void {
   const filters = Object.entries({ verdict: verdict.value, text: text.value }).filter(([, value]) => value !== '');
   history.replaceState(null, '', `#${new URLSearchParams(filters)}`);

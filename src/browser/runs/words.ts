@@ -1,4 +1,4 @@
-/** Whether the text contains each of the words, possibly inside longer ones. */
+/** Whether `text` contains every word in `words` as a substring. */
 export function matchesWords(text: string, words: string): boolean {
   const content = text.toLowerCase();
   return words

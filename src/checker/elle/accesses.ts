@@ -4,34 +4,33 @@ import { outcomes, type Transactions } from './transactions.ts';
 import { none, type Versions } from './versions.ts';
 
 /**
- * The reads and writes of transactions on registers that other transactions can observe, stored as columns. If a transaction writes a key several
- * times, only its last write counts. A read does not count if the same transaction wrote the key before.
+ * The externally visible reads and writes of register transactions, in columnar form. If a transaction writes a key several times, only its last
+ * write counts. A read is ignored if the same transaction has already written the key.
  *
- * A *state* of a key is one of its versions or its initial state. States are numbered: first all versions, then the initial states.
+ * A *state* of a key is either one of its versions or its initial state. States are numbered with all versions first, followed by the initial states.
  */
 export interface Accesses {
   /**
-   * `reads` contains the states that each transaction read, in the order of reading. Those of transaction `t` begin at index `readBegins[t]` and end
-   * before index `readBegins[t + 1]`.
+   * `reads` holds the states that each transaction read, in read order. Transaction `t` occupies the range [`readBegins[t]`, `readBegins[t + 1]`).
    */
   readonly readBegins: Int32Array;
   readonly reads: Int32Array;
   /**
-   * `writes` contains the versions that each transaction wrote, sorted by key. Those of transaction `t` begin at index `writeBegins[t]` and end
-   * before index `writeBegins[t + 1]`.
+   * `writes` holds the versions that each transaction wrote, sorted by key. Transaction `t` occupies the range [`writeBegins[t]`,
+   * `writeBegins[t + 1]`).
    */
   readonly writeBegins: Int32Array;
   readonly writes: Int32Array;
-  /** `writers` contains the transaction that wrote each state, or `none`. `keys` contains the key of each state. */
+  /** `writers` maps each state to the transaction that wrote it, or `none`. `keys` maps each state to its key. */
   readonly writers: Int32Array;
   readonly keys: Int32Array;
   readonly keyCount: number;
 }
 
 /**
- * Extracts from a history the reads and writes that other transactions can observe. `isLeftOut` tells whether to ignore a key, because several
- * transactions may have written the same value to it. A transaction of unknown outcome is included only if another one read from it. Otherwise it
- * makes no difference.
+ * Extracts the externally visible reads and writes from a history. `isLeftOut` selects keys to ignore because several transactions may have written
+ * the same value to them. A transaction with an unknown outcome is included only if another transaction read from it; otherwise it cannot affect the
+ * result.
  */
 export function accessesOf(
   transactions: Transactions,
@@ -64,8 +63,8 @@ export function accessesOf(
       }
       const version = operands[micro] as number;
       const writer = version === none ? none : (writers[version] as number);
-      // Whether the read found the initial state or the final write of another transaction. Reads of intermediate values, and of values that nobody
-      // wrote, are reported as separate anomalies.
+      // Whether the read observed the initial state or another transaction's final write. Reads of intermediate or never-written values are reported
+      // as separate anomalies.
       const isKnown = version === none || (writer !== none && writer !== transaction);
       if (writtenBy[key] === transaction || leftOut[key] === 1 || !isKnown) continue;
       reads.push(version === none ? versions.count + key : version);
@@ -83,7 +82,7 @@ export function accessesOf(
   };
 }
 
-/** Returns the accesses without the reads of keys that the same transaction did not write. */
+/** Returns the accesses with each transaction's reads restricted to the keys that it also writes. */
 export function updatesOnly(accesses: Accesses): Accesses {
   const { readBegins, reads, writeBegins, writes, keys, keyCount } = accesses;
   const begins = new Int32Array(readBegins.length);
@@ -102,7 +101,7 @@ export function updatesOnly(accesses: Accesses): Accesses {
   return { ...accesses, readBegins: begins, reads: kept.view() };
 }
 
-/** Returns the final writes of all transactions that happened, sorted by key: the writer and the version of each write. */
+/** Returns the final writes of all transactions that took effect, sorted by key, as parallel arrays of writers and versions. */
 function written(
   writers: Int32Array,
   keys: Int32Array,
@@ -119,7 +118,7 @@ function written(
   return [placedAt(writers, sorted), sorted];
 }
 
-/** Returns the values of a column at these indices. */
+/** Returns a column's values at the given indices. */
 function placedAt(column: Int32Array, places: Int32Array): Int32Array {
   const values = new Int32Array(places.length);
   for (let at = 0; at < places.length; at++) values[at] = column[places[at] as number] as number;

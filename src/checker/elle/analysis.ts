@@ -5,22 +5,22 @@ import { outcomes, type Transactions } from './transactions.ts';
 import type { UnreadOrder, UnreadWriters } from './unread-order.ts';
 import { none } from './versions.ts';
 
-/** Adds an anomaly to the result. `describe` is called only if the anomaly is listed and not just counted. */
+/** Adds an anomaly to the result. `describe` is called only if the anomaly will be listed rather than merely counted. */
 export type Report = (kind: string, describe: () => Omit<Anomaly, 'kind'>) => void;
 
-/** The result of a search for an order of the transactions that satisfies all requested consistency models. */
+/** The result of searching for a transaction order that satisfies all requested consistency models. */
 export type Ruling =
   /**
-   * A valid order exists. `isSerial`: the order is serial, so there are no cycles of any kind. `dependencies`: number of reads that depend on a
-   * write.
+   * A valid order exists. If `isSerial` is true, the order is serial, which rules out cycles of any kind. `dependencies` is the number of reads that
+   * depend on a write.
    */
   | { readonly kind: 'holds'; readonly isSerial: boolean; readonly dependencies: number }
-  /** No valid order exists. `anomaly`: the proof; null if the search for cycles finds it anyway. */
+  /** No valid order exists. `anomaly` is the proof, or null if the cycle search will find it anyway. */
   | { readonly kind: 'violated'; readonly anomaly: Anomaly | null }
   | { readonly kind: 'undecided'; readonly why: string };
 
 /**
- * The facts that the reads and writes of a history prove about the order of its transactions. There is one implementation for lists and one for
+ * The facts about transaction order that can be inferred from a history's reads and writes. There is one implementation for lists and one for
  * registers.
  */
 export interface Analysis {
@@ -30,34 +30,38 @@ export interface Analysis {
   /** Reports violations of session guarantees. */
   reportSessions(report: Report): void;
   /**
-   * Returns a function that tells whether a version of the key was kept: one of these reads shows the version, or may have found a later one. An
-   * acknowledged write is lost if its version was not kept. Returns null if several transactions may have written the same value to the key.
+   * Returns a predicate that checks whether a version of the key survived, meaning that one of `reads` observed it or may have observed a later
+   * version. An acknowledged write is lost if its version did not survive. Returns null if several transactions may have written the same value to
+   * the key.
    */
   keptBy(key: number, reads: readonly number[]): ((version: number) => boolean) | null;
   /** Describes what a read returned, such as `x = [1 2]`. */
   found(read: number): string;
-  /** Adds the dependencies between transactions to the graph: edges of the kinds ww, wr and rw. */
+  /** Adds the ww, wr and rw dependencies between transactions to the graph. */
   addDependencies(graph: GraphBuilder): void;
   /**
-   * Searches for an order of the transactions that satisfies the requested models. The search is short if `quickly` is true; otherwise it may use up
-   * the budget. Null for lists, because reads of lists already show the order of writes.
+   * Searches for a transaction order that satisfies the requested models. If `quickly` is true, the search is kept short; otherwise it may use the
+   * whole budget. Null for lists, because list reads already reveal the write order.
    */
   readonly rule: ((request: ResolvedOptions, quickly: boolean) => Ruling) | null;
   /**
-   * Replaces the transactions of a component by their single operations, which weak isolation levels need. `order` is the assumed order of the
-   * writes that no read shows. Null for registers, whose isolation levels are decided by `rule`.
+   * Expands a component's transactions into individual operations, as required for weak isolation levels. `order` is the assumed order of unobserved
+   * writes. Null for registers, whose isolation levels are decided by `rule`.
    */
   readonly unfold: ((subgraph: Subgraph, order: UnreadOrder | null) => Subgraph) | null;
-  /** Returns the transactions of a component whose writes no read shows, for each key that has several of them. */
+  /**
+   * Returns a component's unobserved writers, grouped by key. A writer is unobserved if no read shows its write. Only keys with several such writers
+   * are included.
+   */
   unreadWriters(subgraph: Subgraph): UnreadWriters[];
-  /** Explains in a clause why one transaction comes before another. Null if there is no edge of this kind between them. */
+  /** Returns a clause that explains why one transaction precedes another, or null if there is no edge of this kind between them. */
   reason(from: number, to: number, kind: 'ww' | 'wr' | 'rw'): string | null;
-  /** Explains what could not be checked in the history, one sentence for each problem. */
+  /** Explains which parts of the history could not be checked, one sentence per problem. */
   unjudged(): string[];
   readonly stats: Readonly<Record<string, unknown>>;
 }
 
-/** The number of a transaction in reports: the index of its completion, or of its invocation if it has none. */
+/** Returns the number that identifies a transaction in reports: its completion index, or its invocation index if it never completed. */
 export function transactionNumberOf(transactions: Transactions, transaction: number): number {
   const { completions, invocations, indices } = transactions;
   const completed = completions[transaction] as number;
@@ -69,14 +73,14 @@ export function nameOf(transactions: Transactions, transaction: number): string 
   return `T${transactionNumberOf(transactions, transaction)}`;
 }
 
-/** The indices of the invocations and completions of these transactions, sorted. */
+/** Returns the sorted invocation and completion indices of the given transactions. */
 export function operationsOf({ invocations, completions, indices }: Transactions, of: readonly number[]): number[] {
   const places = of.flatMap((transaction) => [invocations[transaction] as number, completions[transaction] as number]);
   const operations = places.filter((place) => place !== none).map((place) => indices[place] as number);
   return [...new Set(operations)].sort((a, b) => a - b);
 }
 
-/** Returns the transaction that wrote a version. Returns `none` if no transaction wrote it, or only a failed one. */
+/** Returns the transaction that wrote a version, or `none` if the version was never written or was written only by a failed transaction. */
 export function writerOf({ versions, owners }: Transactions, version: number): number {
   const micro = versions.writers.at(version);
   return micro === none ? none : (owners[micro] as number);
@@ -86,7 +90,7 @@ export function isCommitted(transactions: Transactions, transaction: number): bo
   return transactions.outcomes[transaction] === outcomes.ok;
 }
 
-/** Describes several micro-operations of one process in a clause, in their order. `did` describes one micro-operation. */
+/** Describes a sequence of micro-operations by one process, in order. `did` describes a single micro-operation. */
 export function describeSession(
   transactions: Transactions,
   micros: readonly number[],
@@ -104,8 +108,8 @@ export function describeSession(
 }
 
 /**
- * Explains in a clause why one transaction comes before another in time: the same process completed it before (edge `process`), or it had completed
- * before the other one began (edge `realtime`).
+ * Returns a clause that explains why one transaction precedes another in time. For a `process` edge, the same process ran them in that order. For a
+ * `realtime` edge, the first completed before the second began.
  */
 export function reasonOfTime(transactions: Transactions, from: number, to: number, kind: KindName): string {
   const { indices, processes, processNames, completions, invocations } = transactions;

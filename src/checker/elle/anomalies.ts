@@ -2,8 +2,8 @@ import { noSuchName } from '../../base/errors.ts';
 import { scopes } from './cycle-classes.ts';
 
 /**
- * For each anomaly: the anomalies that it implies within one scope. For example, G0 is a G1c without reads (Adya 1999, Bailis et al. 2014, Kingsbury
- * and Alvaro 2020). There are no predicates here, so G-single and G-nonadjacent are also G2-item.
+ * Maps each anomaly to the anomalies it implies within the same scope. For example, G0 is a G1c without reads (Adya 1999, Bailis et al. 2014,
+ * Kingsbury and Alvaro 2020). Transactions here have no predicates, so G-single and G-nonadjacent also imply G2-item.
  */
 const implied: Readonly<Record<string, readonly string[]>> = {
   G0: ['G1c'],
@@ -42,7 +42,7 @@ const implied: Readonly<Record<string, readonly string[]>> = {
   'missing-read-write-dependency': [],
 };
 
-/** Anomalies of sessions. They are checked only if they are requested, directly or by a model. */
+/** Violations of session guarantees. They are checked only if requested, either directly or through a model. */
 export const sessionAnomalies: readonly string[] = [
   'non-monotonic-reads',
   'non-monotonic-writes',
@@ -51,14 +51,14 @@ export const sessionAnomalies: readonly string[] = [
 ];
 
 /**
- * Adya's anomalies of snapshot isolation. They depend on when the database began a transaction, which a history does not show. They are known to be
- * absent only if snapshot isolation holds.
+ * Adya's snapshot isolation anomalies. They depend on when the database started each transaction, which a history does not record, so they can be
+ * ruled out only if snapshot isolation holds.
  */
 export const snapshotAnomalies: readonly string[] = ['GSIa', 'GSIb', 'GSI'];
 
 /**
- * Anomalies that have a variant for each scope: dependencies of data alone, with the order within processes, and with the order in time. They are
- * kinds of cycles, and groups of such kinds.
+ * Anomalies with one variant per scope: data dependencies only, with process order, and with real-time order. Each is a kind of cycle or a group of
+ * such kinds.
  */
 const scopedAnomalies: readonly string[] = [
   'G0',
@@ -71,7 +71,7 @@ const scopedAnomalies: readonly string[] = [
   'G2',
 ];
 
-/** Other names of anomalies, each with the name that reports use. */
+/** Maps alternative anomaly names to the names used in reports. */
 const aliases: Readonly<Record<string, string>> = {
   'G-single-item': 'G-single',
   'G-nonadjacent-item': 'G-nonadjacent',
@@ -94,8 +94,8 @@ const graph: ReadonlyMap<string, readonly string[]> = new Map([
 ]);
 
 /**
- * Returns the anomalies that an anomaly implies in the scope with the number `depth`. The same anomaly in the next wider scope is one of them,
- * because that scope contains all cycles of the narrower one.
+ * Returns the anomalies implied by `name` in the scope at index `depth`. These include the same anomaly in the next wider scope, because a wider
+ * scope contains all cycles of a narrower one.
  */
 function impliedIn(name: string, depth: number): string[] {
   const wider = depth + 1 < scopes.length ? [nameIn(name, depth + 1)] : [];
@@ -118,7 +118,7 @@ export function anomalyNamed(name: string): string {
   throw noSuchName('bad-option', 'anomaly', name, anomalyNames);
 }
 
-/** The transitive closure of `next`: for each name, all names that it leads to, including itself. */
+/** Computes the transitive closure of `next`, mapping each name to all names reachable from it, including itself. */
 export function closureOf(
   names: readonly string[],
   next: (name: string) => readonly string[],
@@ -135,17 +135,17 @@ export function closureOf(
 const impliedBy = closureOf(anomalyNames, (name) => [...(graph.get(name) ?? [])]);
 const implying = closureOf(anomalyNames, (name) => anomalyNames.filter((other) => graph.get(other)?.includes(name)));
 
-/** These anomalies and all that they imply. */
+/** Returns the given anomalies plus every anomaly they imply. */
 export function withImplied(anomalies: Iterable<string>): Set<string> {
   return union(impliedBy, anomalies);
 }
 
-/** These anomalies and all that imply one of them. */
+/** Returns the given anomalies plus every anomaly that implies one of them. */
 export function withImplying(anomalies: Iterable<string>): Set<string> {
   return union(implying, anomalies);
 }
 
-/** The union of the closures of these names. Unknown names only lead to themselves. */
+/** Returns the union of the given names' closures. An unknown name's closure is just the name itself. */
 export function union(closure: ReadonlyMap<string, ReadonlySet<string>>, names: Iterable<string>): Set<string> {
   const all = new Set<string>();
   for (const name of names) for (const other of closure.get(name) ?? [name]) all.add(other);

@@ -5,15 +5,15 @@ import type { SearchBudget } from './order-search.ts';
 import { Orders } from './read-axioms.ts';
 import { none } from './versions.ts';
 
-/** The maximum number of chains of transactions that are followed in one pass through the graph. Each chain needs one integer for every node. */
+/** The maximum number of transaction chains tracked in one pass over the graph. Each chain needs one integer per node. */
 const chainsAtOnce = 64;
 
 /**
- * Returns the orders of writes that causal consistency requires (Biswas and Enea 2019). A transaction *knows* another one if a path of reads and
- * session order leads from the other one to it. Takes `n * k` steps for `n` nodes and `k` chains of transactions, such as sessions (AWDIT, Møldrup
- * and Pavlogiannis 2025). Returns null if the budget runs out.
+ * Returns the write orders required by causal consistency (Biswas and Enea 2019). Transaction B *knows* transaction A if a path of reads and session
+ * order leads from A to B. Takes `n * k` steps for `n` nodes and `k` transaction chains, such as sessions (AWDIT, Møldrup and Pavlogiannis 2025).
+ * Returns null if the budget runs out.
  *
- * `sorted`: all nodes in topological order. `sessions`: for each transaction, the previous one of its session, or `none`.
+ * `sorted` lists all nodes in topological order. `sessions` maps each transaction to its predecessor in the same session, or `none`.
  */
 export function causalOrders(
   accesses: Accesses,
@@ -36,21 +36,21 @@ export function causalOrders(
 }
 
 /**
- * The transactions, divided into chains. Each transaction knows all earlier ones of its chain, because it follows its predecessor in a session or
- * has read from it.
+ * A partition of the transactions into chains. Each transaction either follows its chain predecessor in a session or read from it, so it knows all
+ * earlier transactions in its chain.
  */
 interface Chains {
   readonly count: number;
-  /** `chains` contains the chain of each transaction, and `places` its position in that chain, counted from 1. */
+  /** `chains` maps each transaction to its chain, and `places` to its one-based position in that chain. */
   readonly chains: Int32Array;
   readonly places: Int32Array;
-  /** The transactions of each chain, in order. */
+  /** The transactions in each chain, in order. */
   readonly members: Graph;
 }
 
 /**
- * Divides the transactions into chains. A transaction continues the chain of the previous transaction of its session. If another one has continued
- * that chain already, it continues the chain of a transaction that it read from, or begins a new chain.
+ * Partitions the transactions into chains. A transaction extends the chain of its session predecessor. If that chain has already been extended, it
+ * extends the chain of a transaction it read from, or else starts a new chain.
  */
 function chainsOf({ readBegins, reads, writers }: Accesses, sorted: Int32Array, sessions: Int32Array): Chains {
   const transactions = readBegins.length - 1;
@@ -78,7 +78,7 @@ function chainsOf({ readBegins, reads, writers }: Accesses, sorted: Int32Array, 
   return { count, chains, places, members };
 }
 
-/** Computes, for each node and chain, the place of the last transaction of the chain that the node knows; 0 for none. */
+/** For each node and chain, computes the position of the latest transaction in the chain that the node knows, or 0 if it knows none. */
 function learn(
   known: Int32Array,
   width: number,
@@ -101,8 +101,8 @@ function learn(
 }
 
 /**
- * Finds the orders of writes that follow from what each reader knows. For each read and chain, it looks for the last write of the same key that the
- * reader knows. This write must come before the write that was read.
+ * Infers write orders from what each reader knows. For each read and chain, finds the latest write to the same key that the reader knows. That write
+ * must precede the write that was read.
  */
 function compare(
   known: Int32Array,
@@ -123,11 +123,11 @@ function compare(
       const key = keys[state] as number;
       for (let row = rows.begins[key] as number; row < (rows.begins[key + 1] as number); row = ends[row] as number) {
         const chain = chains.chains[writers[rows.edges[row] as number] as number] as number;
-        // 1 if this is the reader's own chain. The reader itself is then left out, because its writes come after its reads.
+        // 1 if this is the reader's own chain, in which case the reader itself is excluded because its writes follow its reads.
         const own = chains.chains[reader] === chain ? 1 : 0;
         const last = (known[reader * width + chain - first] as number) - own;
         const isKnown = state < initial ? (known[writer * width + chain - first] as number) : 0;
-        // If the writer of the version that was read also knew this transaction, the order of the two is already known.
+        // If the writer of the observed version also knew this transaction, their order is already established.
         if (last <= isKnown) continue;
         const latest = latestUpTo(last, row, ends[row] as number, rows, chains, writers);
         if (latest === none || latest === state) continue;
@@ -137,7 +137,7 @@ function compare(
   }
 }
 
-/** Returns the last version of a key whose writer has at most the position `last` in a chain. Returns `none` if there is no such version. */
+/** Returns a key's latest version written at or before position `last` in a chain, or `none` if there is no such version. */
 function latestUpTo(
   last: number,
   begin: number,
@@ -155,7 +155,7 @@ function latestUpTo(
   return low === begin ? none : (edges[low - 1] as number);
 }
 
-/** Returns, for each entry of the table that `writesByChain` makes, the end of the group of entries with the same key and chain. */
+/** The table built by `writesByChain` groups its entries by key and chain. For each entry, returns the index at which its group ends. */
 function endsOf({ begins, edges }: Graph, { chains }: Chains, { writers }: Accesses): Int32Array {
   const ends = new Int32Array(edges.length);
   const chainAt = (row: number): number => chains[writers[edges[row] as number] as number] as number;
@@ -168,7 +168,7 @@ function endsOf({ begins, edges }: Graph, { chains }: Chains, { writers }: Acces
   return ends;
 }
 
-/** Returns the versions of each key that the transactions of these chains wrote, sorted by chain and by position in the chain. */
+/** For each key, returns the versions written by transactions in these chains, sorted by chain and then by position in the chain. */
 function writesByChain({ members }: Chains, first: number, width: number, accesses: Accesses): Graph {
   const { writeBegins, writes, keys, keyCount } = accesses;
   const [sources, versions] = [new IntList(), new IntList()];

@@ -12,15 +12,14 @@ import { outcomes, type Transactions } from './transactions.ts';
 import { none } from './versions.ts';
 
 export interface RegisterOptions extends TransactionOptions {
-  /** The value that every key holds at first, or an object with the value of each key. Null always counts as initial, too. */
+  /** The initial value of every key, or an object that maps each key to its initial value. Null always counts as an initial value too. */
   readonly initial?: unknown;
 }
 
 /**
- * Checks transactions of appends and reads of lists, such as `[["append","x",1],["r","x",[1]]]`, for anomalies that the
- * requested consistency models forbid. Each element may be appended only once to a key. Every reported anomaly is real,
- * but one that no read shows may be missed (Kingsbury and Alvaro 2020). Takes linear time, except for the search for
- * cycles.
+ * Checks list append and read transactions, such as `[["append","x",1],["r","x",[1]]]`, for anomalies forbidden by the requested consistency models.
+ * Each element may be appended to a key only once. Every reported anomaly is real, but an anomaly that no read observes may be missed (Kingsbury and
+ * Alvaro 2020). Runs in linear time, apart from the cycle search.
  */
 export function checkListAppend(history: Iterable<Operation>, options: TransactionOptions = {}): CheckerResult {
   const request = resolveRequest(options);
@@ -28,8 +27,8 @@ export function checkListAppend(history: Iterable<Operation>, options: Transacti
 }
 
 /**
- * Checks transactions of writes and reads of registers, such as `[["w","x",1],["r","x",1]]`, for anomalies that the requested consistency models
- * forbid. Each value may be written only once to a key.
+ * Checks register read and write transactions, such as `[["w","x",1],["r","x",1]]`, for anomalies forbidden by the requested consistency models. Each
+ * value may be written to a key only once.
  */
 export function checkRwRegister(history: Iterable<Operation>, options: RegisterOptions = {}): CheckerResult {
   const request = resolveRequest(options);
@@ -41,7 +40,7 @@ function judge(analysis: Analysis, request: ResolvedOptions): CheckerResult {
   const others = new Findings();
   const findingsOf = (kind: string): Findings => (request.forbidden.has(kind) ? wrong : others);
   const report: Report = (kind, describe) => {
-    // A G-cursor is not reported if G-single is also checked, because the cycle of the G-single shows the same fault.
+    // Skip G-cursor if G-single is also being checked, because the G-single cycle shows the same problem.
     if (kind !== 'G-cursor' || !request.sought.has('G-single')) findingsOf(kind).add(kind, describe);
   };
   analysis.report(report);
@@ -81,7 +80,7 @@ function judge(analysis: Analysis, request: ResolvedOptions): CheckerResult {
     ...(others.total === 0 ? {} : { notAskedFor: others.result() }),
   };
   if (wrong.total + lost > 0) {
-    // Lost writes are listed first: they are the worst anomalies, and often the cause of others.
+    // List lost writes first: they are the most severe anomalies and often cause others.
     const all = new Findings();
     for (const findings of [durability?.findings, wrong]) if (findings !== undefined) all.addAll(findings.result());
     return { valid: false, reason: `anomalies: ${all.inWords()}${besides}`, ...all.result(), stats };
@@ -98,8 +97,8 @@ function judge(analysis: Analysis, request: ResolvedOptions): CheckerResult {
 }
 
 /**
- * Whether to report a cycle. If a cycle depends on the order in time, but the same fault also exists without that order, it is left out. It is
- * reported nevertheless if it rules out more models, or if nothing else was found.
+ * Selects the cycles worth reporting. A cycle that relies on time order is omitted if the same problem exists without that order, unless the cycle
+ * rules out additional models or nothing else was found.
  */
 function worthTelling(
   analysis: Analysis,
@@ -117,7 +116,7 @@ function worthTelling(
   return cycles.filter((cycle) => !retold.has(cycle) || says(cycle.kind));
 }
 
-/** Returns the reason why the verdict is unknown, or null if the verdict is known. `impossible`: the models that anomalies rule out. */
+/** Returns the reason the verdict is unknown, or null if it is known. `impossible` holds the models ruled out by anomalies. */
 function whyUnknown(
   analysis: Analysis,
   request: ResolvedOptions,

@@ -1,8 +1,8 @@
 import { type Graph, graphOf, targetOf } from './graph.ts';
 
 /**
- * The number of the strongly connected component of each node (Tarjan 1972). Iterative, because large components would
- * overflow the call stack.
+ * Labels each node with its strongly connected component (Tarjan 1972). The implementation is iterative because large components would overflow the
+ * call stack.
  */
 export function componentsOf({ begins, edges }: Graph): Int32Array {
   const count = begins.length - 1;
@@ -52,7 +52,7 @@ export function componentsOf({ begins, edges }: Graph): Int32Array {
   return components;
 }
 
-/** The nodes of each component with at least two transactions, sorted by number. */
+/** Returns the sorted nodes of each component that contains at least two transactions. */
 export function nodesOfComponents(components: Int32Array, transactions: number): Int32Array[] {
   const { begins, edges } = graphOf(
     components.length,

@@ -1,28 +1,31 @@
 import { kinds } from './graph.ts';
 
 /**
- * The scopes of cycles. All cycles consist of dependencies between reads and writes (`data`). In the other scopes, a cycle may also use the order
- * within each process (`process`) or the order in time (`realtime`).
+ * The scopes of a cycle search. In the `data` scope, cycles consist only of dependencies between reads and writes. The other scopes also allow
+ * process order (`process`) or real-time order (`realtime`).
  */
 export const scopes = ['data', 'process', 'realtime'] as const;
 
 export type Scope = (typeof scopes)[number];
 
-/** A class of cycles in the graph of transactions, such as G1c. Each cycle of the class contains at least one edge of the kind `anchor`. */
+/** A class of cycles in the transaction graph, such as G1c. Every cycle in the class contains at least one edge of kind `anchor`. */
 export interface CycleClass {
   readonly name: string;
   readonly anchor: number;
-  /** The kinds of edges that a cycle may contain besides its anchor, as a bit mask. */
+  /** A bit mask of the edge kinds that a cycle may contain besides its anchor. */
   readonly allowed: number;
   /** Whether a cycle of this class must contain at least two rw edges. */
   readonly twice: boolean;
-  /** The kinds of edges that may come directly before an rw edge in the cycle, as a bit mask. */
+  /** A bit mask of the edge kinds that may immediately precede an rw edge in the cycle. */
   readonly beforeRw: number;
-  /** Whether all transactions of the cycle must write something. The transaction where the anchor begins is exempt. */
+  /** Whether every transaction in the cycle must write something. The source of the anchor edge is exempt. */
   readonly ofUpdates: boolean;
-  /** Whether the nodes of the cycle are single operations instead of transactions (`unfolded.ts`). */
+  /** Whether the cycle's nodes are individual operations rather than transactions (see `unfolded.ts`). */
   readonly isUnfolded: boolean;
-  /** The name of a wider class, which contains all cycles of this class; null if there is none. If the wider class is searched, this one is not. */
+  /**
+   * The name of a broader class that contains all cycles of this class, or null if there is none. This class is skipped when the broader one is
+   * searched.
+   */
   readonly within: string | null;
 }
 
@@ -37,8 +40,8 @@ const plain = { twice: false, beforeRw: any, ofUpdates: false, isUnfolded: false
 const unfolded = { ...plain, anchor: kinds.rw, isUnfolded: true, within: 'G-single' };
 
 /**
- * All classes of cycles, the worst first. In the unfolded classes, transaction A misses a write of transaction B. A should have seen it, because A
- * had read (`wr`) or overwritten (`ww`) another write of B. With `back`, A may also have done this after it missed the write. With `onward`, other
+ * All cycle classes, most severe first. In the unfolded classes, transaction A misses a write by transaction B. A should have seen it, because A had
+ * read (`wr`) or overwritten (`ww`) another of B's writes. With `back`, that read or overwrite may also come after the miss. With `onward`, other
  * transactions may lie between A and B.
  */
 export const cycleClasses: readonly CycleClass[] = [
@@ -56,14 +59,14 @@ export const cycleClasses: readonly CycleClass[] = [
   { ...plain, name: 'G2-item', anchor: kinds.rw, allowed: ww | wr | rw, twice: true },
 ];
 
-/** Kinds of edges that a scope adds, as a bit mask. */
+/** A bit mask of the edge kinds that each scope adds. */
 export const scopeEdges: Readonly<Record<Scope, number>> = {
   data: 0,
   process: 1 << kinds.process,
   realtime: (1 << kinds.process) | (1 << kinds.realtime),
 };
 
-/** The kind of edge that each cycle of a scope must contain, as a bit. */
+/** The edge kind that every cycle in a scope must contain, as a single-bit mask. */
 export const scopeMark: Readonly<Record<Scope, number>> = {
   data: 0,
   process: 1 << kinds.process,

@@ -3,37 +3,37 @@ import { type Edge, type Graph, type KindName, kindNames, kinds, shortestPath } 
 import { none } from './versions.ts';
 
 /**
- * An edge between two transactions that was not observed directly. It follows from reads, which prove that the state `before` of a key came before
- * its state `after`.
+ * An edge between two transactions that is inferred rather than directly observed. It follows from reads that prove that a key's state `before`
+ * preceded its state `after`.
  */
 export interface InferredEdge extends Edge {
   readonly before: number;
   readonly after: number;
-  /** The transaction whose read proves the edge; none if two transactions wrote the key concurrently. */
+  /** The transaction whose read proves the edge, or `none` if two transactions wrote the key concurrently. */
   readonly reader: number;
 }
 
-/** An edge of a cycle: the transaction `from` comes before the transaction `to`. */
+/** An edge in a cycle: transaction `from` precedes transaction `to`. */
 export interface CycleEdge {
   readonly from: number;
   readonly to: number;
   readonly kind: KindName;
-  /** The proof of an edge that follows from reads. Null if the edge was observed directly. */
+  /** The proof for an edge inferred from reads. Null if the edge was observed directly. */
   readonly inferred: Inference | null;
 }
 
 export interface Inference extends InferredEdge {
   /**
-   * The transactions that prove the order of two states of a key, as a path. If the reader found the later state, the path leads from the writer of
-   * the earlier state to the reader. If the reader found the earlier state, the path leads from the writer of that state to the writer of the later
-   * one. Null if no path proves the order, but the opposite order always closes a cycle.
+   * A path of transactions that proves the order of the two states. The path starts at the earlier state's writer. It ends at the reader if the
+   * reader observed the later state, or at the later state's writer if the reader observed the earlier state. Null if no path proves the order but
+   * the opposite order always creates a cycle.
    */
   readonly by: readonly number[] | null;
 }
 
 /**
- * Turns a cycle of events into a cycle of transactions. `inferred` contains the inferred edges in the order in which they were found. `before(edge)`
- * returns the graph without this edge and all later ones, so that no edge is used to explain itself.
+ * Converts a cycle of events into a cycle of transactions. `inferred` lists the inferred edges in discovery order. `before(edge)` returns the graph
+ * without that edge or any later ones, so that no edge is used to explain itself.
  */
 export function linksOf(
   events: Events,
@@ -47,8 +47,7 @@ export function linksOf(
     return edge === undefined ? null : { ...edge, by: supportOf(events, edge, before(at)) };
   };
   const transactionAt = (node: number): number => transactionOf(events, node);
-  // The index of the first edge that leaves a transaction instead of a helper node. The cycle starts there, so that no path through helper nodes is
-  // split.
+  // Start the cycle at the first edge that leaves a transaction rather than a helper node, so that no path through helper nodes is split.
   const start = cycle.findIndex(({ from, kind }) => transactionAt(from) !== none && kind !== kinds.via);
   const links: CycleEdge[] = [];
   let open: Omit<CycleEdge, 'to'> | null = null;

@@ -18,7 +18,7 @@ import {
 } from './graph.ts';
 import { pathsBetween, topologicalOrder } from './reachability.ts';
 
-/** One edge of a cycle. Its transactions are numbered as in the whole graph, and not as in the component. */
+/** One edge of a cycle. Transaction numbers refer to the whole graph, not to the component. */
 export interface CycleStep {
   readonly from: number;
   readonly to: number;
@@ -28,18 +28,18 @@ export interface CycleStep {
 /** The result of a search: a cycle, `absent` if there is none, or `undecided` if the search would have taken too long. */
 export type Found = readonly CycleStep[] | 'absent' | 'undecided';
 
-/** The maximum number of edges that a search follows to find a shorter cycle, once it has found one. */
+/** The maximum number of edges a search traverses while trying to shorten a cycle it has already found. */
 const stepsToShorten = 2e7;
 
 /**
- * The maximum number of edges that a search follows to find its first cycle. The limit is not a time, so that the verdict depends on the history
- * alone.
+ * The maximum number of edges a search traverses to find its first cycle. The limit counts edges rather than time so that the verdict depends only on
+ * the history.
  */
 const stepsToFind = 1e9;
 
 /**
- * Bits of the search state, which describe the path so far. `mayGoOnByRw`: the next edge may be an rw edge. `hasSecondRw`: the path contains an rw
- * edge besides the anchor. `hasMark`: the path contains an edge of the kind that the scope requires.
+ * Search state flags that describe the path so far. `mayGoOnByRw` is set if the next edge may be an rw edge. `hasSecondRw` is set if the path
+ * contains an rw edge besides the anchor. `hasMark` is set if the path contains an edge of the kind that the scope requires.
  */
 const mayGoOnByRw = 1;
 const hasSecondRw = 2;
@@ -50,25 +50,22 @@ const via = 1 << kinds.via;
 const rw = 1 << kinds.rw;
 
 /**
- * Searches one component of the graph for the shortest cycle of a class. Each such cycle contains an *anchor*, which is an edge of a given kind. A
- * breadth-first search starts at each edge that can be the anchor. It visits pairs of a node and a state of a small automaton that describes the
- * class. Each pair is visited at most once, so the cost is not exponential.
+ * Searches one component of the graph for the shortest cycle of a class. Every such cycle contains an *anchor*, an edge of a specific kind. A
+ * breadth-first search starts from each candidate anchor and visits (node, state) pairs, where the state comes from a small automaton that describes
+ * the class. Each pair is visited at most once, so the cost is not exponential.
  */
 export class CycleSearch {
   readonly #subgraph: Subgraph;
   readonly #budget: Pick<Budget, 'deadlineReached'>;
-  /** For each transaction of the whole graph: 1 if it writes anything. */
+  /** For each transaction in the whole graph, 1 if it writes anything. */
   readonly #isUpdate: Uint8Array;
   readonly #visits: Int32Array;
   readonly #parents: Int32Array;
-  /** For each pair of a node and a search state: the kind of the edge by which the search reached the pair. */
+  /** For each (node, state) pair, the kind of edge by which the search reached it. */
   readonly #kinds: Uint8Array;
-  /** For each node: the number of the last search in which an anchor begins at the node. */
+  /** For each node, the number of the last search in which it was the source of an anchor. */
   readonly #tails: Int32Array;
-  /**
-   * The position of each node in a topological order. The search uses it to skip nodes from which no path leads back to the anchor. Null if the
-   * search skips no nodes.
-   */
+  /** Each node's position in a topological order, used to prune nodes that have no path back to the anchor. Null if pruning is disabled. */
   #order: Int32Array | null = null;
   #search = 0;
   #steps = 0;
@@ -102,8 +99,8 @@ export class CycleSearch {
   }
 
   /**
-   * Finds all edges that can be the anchor of a cycle, and returns their sources by target. An edge can be the anchor if a path that the class
-   * allows leads from its target back to its source. Returns null if this takes too long.
+   * Finds all candidate anchors and returns their sources, grouped by target. An edge is a candidate if the class allows a path from its target back
+   * to its source. Returns null if this takes too long.
    */
   #anchorsOf(cycleClass: CycleClass, allowed: number): Map<number, number[]> | null {
     const { graph } = this.#subgraph;
@@ -123,7 +120,7 @@ export class CycleSearch {
     return anchors;
   }
 
-  /** Returns for each anchor whether a path that the class allows leads from its target back to its source. */
+  /** For each anchor, determines whether the class allows a path from its target back to its source. */
   #closing(
     { beforeRw, ofUpdates }: CycleClass,
     allowed: number,
@@ -181,8 +178,8 @@ export class CycleSearch {
     const start = head * states + ((beforeRw & (1 << anchor)) === 0 ? 0 : mayGoOnByRw);
     this.#visits[start] = this.#search;
     this.#parents[start] = -1;
-    // The nodes to visit next: helper nodes in `passing`, transactions in `reached`. Helper nodes come first, because they add no length to the
-    // path.
+    // The search frontier: helper nodes in `passing`, transactions in `reached`. Helper nodes are visited first because they do not add to the path
+    // length.
     let [passing, reached]: [number[], number[]] = head < transactions ? [[], [start]] : [[start], []];
     for (let length = 1; length <= longest && passing.length + reached.length > 0; length++) {
       const [laterPassing, laterReached]: [number[], number[]] = [[], []];
@@ -206,7 +203,7 @@ export class CycleSearch {
           this.#parents[next] = pair;
           this.#kinds[next] = kind;
           if (this.#tails[target] === this.#search && (state & wanted) === wanted) {
-            // An edge that leads through a helper node is not counted again here. It was counted when it entered the helper node.
+            // An edge that passes through a helper node was already counted on entering that node, so do not count it again.
             if (!isNear && length + 1 > longest) continue;
             const cycle = this.#trace(next, anchor);
             if (cycle !== null) return cycle;
@@ -222,8 +219,8 @@ export class CycleSearch {
   }
 
   /**
-   * Returns the cycle that begins with the anchor and ends at `last`, which is a pair of a node and a search state. Returns null if the cycle visits
-   * a transaction twice.
+   * Reconstructs the cycle that starts with the anchor and ends at the (node, state) pair `last`. Returns null if the cycle visits a transaction
+   * twice.
    */
   #trace(last: number, anchor: number): readonly CycleStep[] | null {
     const { nodes, transactions } = this.#subgraph;
@@ -237,7 +234,7 @@ export class CycleSearch {
     let from = tail;
     let kind = anchor;
     path.forEach((place, at) => {
-      // A path through helper nodes counts as one edge. The kind of this edge is that of the first edge of the path.
+      // A path through helper nodes counts as a single edge and takes its kind from the path's first edge.
       if (at > 0 && !isPassing(place.kind)) kind = place.kind;
       if (place.node >= transactions && at < path.length - 1) return;
       const [source, target] = [nodes[from] as number, nodes[place.node] as number];
@@ -248,7 +245,7 @@ export class CycleSearch {
   }
 }
 
-/** Returns the search state after following an edge. Returns -1 if the class of cycles does not allow the edge. */
+/** Returns the search state after following an edge, or -1 if the cycle class does not allow the edge. */
 function after(state: number, kind: number, beforeRw: number, mark: number): number {
   if (isPassing(kind)) return state;
   if (kind === kinds.rw && (state & mayGoOnByRw) === 0) return -1;
@@ -259,8 +256,8 @@ function after(state: number, kind: number, beforeRw: number, mark: number): num
 }
 
 /**
- * Returns a graph with two copies of each node `n`. Edges that may come before an rw edge lead to the copy `2n + 1`, all others to the copy `2n`.
- * The components of this graph are closed walks of the class. If a walk visits a node twice, one of its parts is a cycle of the class.
+ * Returns a graph with two copies of each node `n`. Edges that may precede an rw edge lead to copy `2n + 1`, and all others lead to copy `2n`. The
+ * components of this graph correspond to closed walks of the class. If a walk visits a node twice, some part of it is a cycle of the class.
  */
 function doubled(graph: Graph, allowed: number, beforeRw: number): Graph {
   const twice = new GraphBuilder(2 * (graph.begins.length - 1), 2 * graph.edges.length);

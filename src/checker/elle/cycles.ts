@@ -23,23 +23,23 @@ export interface Cycles {
   readonly found: readonly Cycle[];
   /** Kinds of cycles that could not be ruled out, because the search would have taken too long. */
   readonly undecided: ReadonlySet<string>;
-  /** The number of edges that follow from reads and writes, and not from the order in time. */
+  /** The number of edges derived from reads and writes, as opposed to time order. */
   readonly dependencies: number;
-  /** The number of strongly connected components with several transactions, and the number of transactions in the largest of them. */
+  /** The number of strongly connected components with more than one transaction, and the number of transactions in the largest one. */
   readonly components: number;
   readonly largest: number;
 }
 
 type CycleRequest = Pick<ResolvedOptions, 'scopes' | 'forbidden' | 'sought'> & Partial<Pick<ResolvedOptions, 'budget'>>;
 
-/** Returns the result for a history that has no cycles, because a valid order of its transactions is known. */
+/** Returns the result for a history that is known to be acyclic because a valid transaction order has been found. */
 export function noCycles(dependencies: number): Cycles {
   return { found: [], undecided: new Set(), dependencies, components: 0, largest: 0 };
 }
 
 /**
- * Finds a shortest cycle of each kind in each component of the dependency graph. Kinds that a worse cycle implies are
- * left out. Adya's classes are always searched, the others only if the request depends on them.
+ * Finds a shortest cycle of each kind in each component of the dependency graph, skipping kinds implied by a more severe cycle. Adya's classes are
+ * always searched; the others are searched only if the request depends on them.
  */
 export function findCycles(analysis: Analysis, request: CycleRequest): Cycles {
   const { transactions } = analysis;
@@ -81,12 +81,12 @@ class ComponentSearch {
     const { sought } = this.#request;
     const cycles = this.#cyclesOf(subgraph, null);
     this.found.push(...cycles);
-    // The order of the writes that no read shows matters only if no cycle was found without it.
+    // The order of unobserved writes matters only if no cycle was found without it.
     if (cycles.some(({ kind }) => sought.has(kind)) || !orderMatters(sought)) return;
     const writers = this.#analysis.unreadWriters(subgraph);
     if (writers.length === 0) return;
-    // The writes that no read shows. If lost updates are permitted, another write may come between a transaction's read and its write, so no
-    // transaction has to come first.
+    // The unobserved writes. If lost updates are permitted, another write may fall between a transaction's read and its write, so no transaction is
+    // forced to come first.
     const unread = sought.has('G-cursor') ? writers : writers.map((each) => ({ ...each, updater: none }));
     const isWrong = ({ kind }: Cycle): boolean => sought.has(kind);
     const { outcome, first } = tryOrders(subgraph, unread, (ordered, order) =>
@@ -96,7 +96,7 @@ class ComponentSearch {
     if (outcome === 'undecided') for (const { kind } of first) this.undecided.add(kind);
   }
 
-  /** Finds the cycles of a component. `order`: the assumed order of writes that no read shows; null for none. */
+  /** Finds the cycles in a component. `order` is the assumed order of unobserved writes, or null if none is assumed. */
   #cyclesOf(subgraph: Subgraph, order: UnreadOrder | null): Cycle[] {
     const { scopes, sought, budget = unlimited } = this.#request;
     const folded = new CycleSearch(subgraph, this.#isUpdate, budget);
@@ -128,15 +128,12 @@ function isWanted({ name, within }: CycleClass, scope: Scope, sought: ReadonlySe
   return within === null || (sought.has(scoped(name, scope)) && !sought.has(scoped(within, scope)));
 }
 
-/**
- * Whether the verdict depends on the order of the writes that no read shows. For some models it does not, because any order that fits the
- * dependencies will do.
- */
+/** Whether the verdict depends on the order of unobserved writes. For some models, any order consistent with the dependencies will do. */
 function orderMatters(sought: ReadonlySet<string>): boolean {
   return ['G-cursor', 'G-monotonic', 'G-single', 'write-conflict'].some((kind) => sought.has(kind));
 }
 
-/** For each transaction: 1 if it writes anything. */
+/** Returns a flag for each transaction: 1 if it writes anything. */
 function updatesOf({ count, owners, writes }: Transactions): Uint8Array {
   const isUpdate = new Uint8Array(count);
   for (let micro = 0; micro < owners.length; micro++) {
@@ -146,14 +143,14 @@ function updatesOf({ count, owners, writes }: Transactions): Uint8Array {
 }
 
 /**
- * Whether cycles with rw edges are forbidden, while the worse cycles without rw edges are allowed. No consistency model does this, but a user can
- * request single anomalies.
+ * Whether the request forbids cycles with rw edges but allows the more severe cycles without them. No consistency model does this, but a user can
+ * request individual anomalies.
  */
 function areAlone(forbidden: ReadonlySet<string>): boolean {
   return forbidden.has('G-single') && !forbidden.has('G1c');
 }
 
-/** The maximum number of edges of a cycle that the sentence about it explains. The field `details` contains all of them. */
+/** The maximum number of edges explained in a cycle's summary sentence. The `details` field lists all edges. */
 const mostTold = 6;
 
 /** Describes a cycle with the observations that prove each of its edges. */
@@ -186,8 +183,8 @@ export function describeCycle(analysis: Analysis, { steps, component }: Cycle): 
 }
 
 /**
- * Whether a cycle that uses the order in time also exists without that order, with rw edges in its place. Such a cycle is reported only if it rules
- * out more models.
+ * Whether a cycle that relies on time order also exists with rw edges in place of its time-order edges. Such a cycle is reported only if it rules out
+ * additional models.
  */
 export function isRetold(analysis: Analysis, { steps }: Cycle): boolean {
   const ofTime = steps.filter(({ kind }) => kind === 'process' || kind === 'realtime');
@@ -199,7 +196,7 @@ function reasonOf(analysis: Analysis, { from, to, kind }: CycleStep): string {
   const name = (transaction: number): string => nameOf(analysis.transactions, transaction);
   const reason = analysis.reason(from, to, kind);
   if (reason !== null) return reason;
-  // If no observation explains the edge, it comes from an assumed order of writes. Every other order was tried as well, and also makes a cycle.
+  // An edge that no observation explains comes from an assumed write order. Every other order was also tried, and each one produces a cycle.
   return `${name(to)} wrote a key after ${name(from)}; no read shows their order, but every order makes a cycle`;
 }
 

@@ -5,17 +5,17 @@ import type { Transactions } from './transactions.ts';
 import { none } from './versions.ts';
 
 export interface Durability {
-  /** The acknowledged writes that are missing in the end, as `lost`. */
+  /** The acknowledged writes that are missing at the end, reported as `lost` anomalies. */
   readonly findings: Findings;
-  /** Number of writes of committed transactions. */
+  /** The number of writes by committed transactions. */
   readonly acknowledged: number;
-  /** A clause about the writes that were checked, for the reason of the verdict. Empty if no write was acknowledged. */
+  /** A clause that describes the checked writes, for use in the verdict's reason. Empty if no write was acknowledged. */
   readonly inWords: string;
 }
 
 /**
- * Checks that no acknowledged write is missing at the end, whatever the isolation model. A write is lost if every final
- * read of its key lacks it. Keys without a final read are not checked.
+ * Checks that no acknowledged write is missing at the end, regardless of the isolation model. A write is lost if it is absent from every final read
+ * of its key. Keys without a final read are not checked.
  */
 export function judgeDurability(analysis: Analysis): Durability {
   const { transactions } = analysis;
@@ -60,14 +60,14 @@ export function judgeDurability(analysis: Analysis): Durability {
 }
 
 /**
- * The length of a pause after which all replicas should have received all writes. Its unit is the duration of the slowest transaction or, if that is
- * longer, the longest earlier time without operations.
+ * The length of the pause after which all replicas should have received all writes. It is expressed as a multiple of the slowest transaction's
+ * duration or the longest earlier gap between operations, whichever is longer.
  */
 const leastPause = 10;
 
 /**
- * Returns the final reads: the read-only transactions that began after all writes had ended. In a system that promises no order in time, a replica
- * may still lag behind. So these reads count only if the history marks its end, or if they follow a pause.
+ * Returns the final reads: read-only transactions that began after all writes had finished. In a system without real-time guarantees, a replica may
+ * still be lagging at that point, so these reads count only if the history has an end marker or they follow a pause.
  */
 function finalReadsOf(transactions: Transactions): number[] {
   const { count, owners, writes, invocations, completions, times, end } = transactions;
@@ -91,7 +91,7 @@ function finalReadsOf(transactions: Transactions): number[] {
     const took = timeAt(completions[transaction]) - timeAt(invocations[transaction]);
     if (took > longest && isCommitted(transactions, transaction)) longest = took;
   }
-  // The longest time between two operations. In a test with few transactions a second, such a time is normal and does not count as a pause.
+  // Also consider the longest gap between operations. In a test with a low transaction rate, such a gap is normal and does not count as a pause.
   for (let place = 1; place <= lastWrite; place++) {
     const silence = timeAt(place) - timeAt(place - 1);
     if (silence > longest) longest = silence;

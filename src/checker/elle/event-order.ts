@@ -2,32 +2,29 @@ import { IntList } from '../int-list.ts';
 import { type Edge, edgeKindOf, edgeOf, type Graph, targetOf, withEdges } from './graph.ts';
 import { none } from './versions.ts';
 
-/** The added edges that the search chose freely, as ascending numbers. All other added edges follow from these choices. */
+/** The indices, in ascending order, of added edges that the search chose freely. All other added edges are implied by these choices. */
 export type Choices = readonly number[];
 
 const noChoices: Choices = [];
 
 /**
- * Maintains a topological order of a graph while edges are added and removed (Marchetti-Spaccamela, Nanni and Rohnert 1996). For each added edge, it
- * stores the free choices from which the edge follows.
+ * Maintains a topological order of a graph as edges are added and removed (Marchetti-Spaccamela, Nanni and Rohnert 1996). For each added edge, it
+ * records the free choices that imply the edge.
  */
 export class EventOrder {
   readonly #graph: Graph;
   readonly #nodes: Int32Array;
   readonly #places: Int32Array;
   /**
-   * The added edges of each node, as linked lists. `#last` contains the last added edge from each node, and `#previous` the one before each added
-   * edge from the same node.
+   * Each node's added edges, as a linked list. `#last` holds the most recently added edge from each node, and `#previous` links each edge to the
+   * previous one from the same node.
    */
   readonly #last: Int32Array;
   readonly #previous = new IntList();
   readonly #sources = new IntList();
   readonly #edges = new IntList();
   readonly #choices: Choices[] = [];
-  /**
-   * The path by which a search reached each node: the number of the last search that visited it, the previous node, and the added edge between the
-   * two, if any.
-   */
+  /** For each node: the number of the last search that visited it, its parent in that search, and the added edge from the parent, if any. */
   readonly #visits: Int32Array;
   readonly #parents: Int32Array;
   readonly #parentEdges: Int32Array;
@@ -36,7 +33,7 @@ export class EventOrder {
   #steps = 0;
   #firstMoved = Number.POSITIVE_INFINITY;
 
-  /** `order`: a topological order of all nodes, which will be modified. */
+  /** `order` is a topological order of all nodes. It is modified in place. */
   constructor(graph: Graph, order: Int32Array) {
     this.#graph = graph;
     this.#nodes = order;
@@ -50,12 +47,12 @@ export class EventOrder {
     this.#parentEdges = new Int32Array(order.length);
   }
 
-  /** All nodes in their present order. Valid until the next edge is added. */
+  /** All nodes in their current order. Valid until the next edge is added. */
   get nodes(): Int32Array {
     return this.#nodes;
   }
 
-  /** Returns the first position in the order whose node has changed since the last call. Returns Infinity if nothing has changed. */
+  /** Returns the first position in the order that has changed since the last call, or Infinity if nothing has changed. */
   takeFirstMoved(): number {
     const first = this.#firstMoved;
     this.#firstMoved = Number.POSITIVE_INFINITY;
@@ -66,7 +63,7 @@ export class EventOrder {
     return this.distance(first, second) > 0;
   }
 
-  /** Returns the distance between two nodes in the order, as a number of positions. */
+  /** Returns the number of positions from `first` to `second` in the order. */
   distance(first: number, second: number): number {
     return (this.#places[second] as number) - (this.#places[first] as number);
   }
@@ -76,15 +73,12 @@ export class EventOrder {
     return this.#edges.length;
   }
 
-  /** The work that was done so far, as the number of edges followed and nodes moved. */
+  /** The work done so far, measured in edges traversed and nodes moved. */
   get steps(): number {
     return this.#steps;
   }
 
-  /**
-   * Checks whether an edge can be added. Returns null if it can. Otherwise `to` must come before `from`, and the free choices that cause this are
-   * returned.
-   */
+  /** Checks whether an edge can be added, and returns null if it can. Otherwise returns the free choices that force `to` to precede `from`. */
   whyNot(from: number, to: number): Choices | null {
     if (!this.#isReachable(to, from)) return null;
     const choices = new Set<number>();
@@ -96,8 +90,8 @@ export class EventOrder {
   }
 
   /**
-   * Adds an edge, for which `whyNot` must have returned null. `follows`: the free choices that force the edge; null if the edge is a free choice
-   * itself.
+   * Adds an edge. `whyNot` must have returned null for it. `follows` lists the free choices that force the edge, or is null if the edge is itself a
+   * free choice.
    */
   add(from: number, to: number, kind: number, follows: Choices | null): void {
     if (!this.isBefore(from, to)) {
@@ -112,7 +106,7 @@ export class EventOrder {
     this.#last[from] = edge;
   }
 
-  /** Removes all added edges except the first `kept`. The order of the nodes remains valid. */
+  /** Removes all but the first `kept` added edges. The node order remains valid. */
   takeBack(kept: number): void {
     while (this.#edges.length > kept) {
       const edge = this.#edges.length - 1;
@@ -132,7 +126,7 @@ export class EventOrder {
     return withEdges(this.#graph, edges);
   }
 
-  /** Whether a path leads from one node to another. The search only visits nodes between the two in the present order. */
+  /** Whether there is a path from `from` to `to`. The search visits only nodes that lie between the two in the current order. */
   #isReachable(from: number, to: number): boolean {
     const last = this.#places[to] as number;
     if ((this.#places[from] as number) > last) return false;
@@ -165,7 +159,7 @@ export class EventOrder {
     this.#stack.push(node);
   }
 
-  /** Reorders the nodes between two positions: those that the last search visited move behind all others. */
+  /** Reorders the nodes between two positions so that the nodes visited by the last search come after the rest. */
   #moveVisited(first: number, last: number): void {
     const moved: number[] = [];
     let place = first;

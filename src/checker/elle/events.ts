@@ -2,17 +2,17 @@ import type { Accesses } from './accesses.ts';
 import { forEachEdge, type Graph, GraphBuilder, kinds } from './graph.ts';
 
 /**
- * The rule that an order of transactions must obey:
- * - `serial`: each transaction reads and writes at one moment.
- * - `snapshot`: each transaction reads at one moment and writes at a later one. Between the two, no other transaction writes the same keys (Berenson
- *   et al. 1995). Snapshots may be of any age.
- * - `prefix`: like `snapshot`, but other transactions may write the same keys between the two moments (Burckhardt et al. 2015).
+ * The rule that a transaction order must obey:
+ * - `serial`: each transaction reads and writes at a single instant.
+ * - `snapshot`: each transaction reads at one instant and writes at a later one, and no other transaction writes the same keys in between (Berenson
+ *   et al. 1995). Snapshots may be arbitrarily old.
+ * - `prefix`: like `snapshot`, but other transactions may write the same keys in between (Burckhardt et al. 2015).
  */
 export type Rule = 'serial' | 'snapshot' | 'prefix';
 
 /**
- * The events to be ordered, as nodes of a graph: each transaction reads at one node and writes at another. In serial orders, the two are the same
- * node. The graph also contains the helper nodes of the graph of transactions.
+ * A graph of the events to be ordered. Each transaction has a read node and a write node, which coincide in serial orders. The graph also contains
+ * the transaction graph's helper nodes.
  */
 export interface Events {
   readonly rule: Rule;
@@ -25,8 +25,8 @@ export interface Events {
 }
 
 /**
- * Creates the graph of events for all transactions. `known`: a graph whose first nodes are the transactions. Each edge leads to a transaction that
- * must come later.
+ * Builds the event graph for all transactions. `known` is a graph whose first nodes are the transactions, and whose edges each point to a transaction
+ * that must come later.
  */
 export function eventsOf(rule: Rule, accesses: Accesses, transactions: number, known: Graph): Events {
   if (rule === 'serial') return { rule, accesses, transactions, graph: known, toWrite: 0 };

@@ -2,8 +2,8 @@ import type { Events } from './events.ts';
 import { type Graph, targetOf } from './graph.ts';
 
 /**
- * A first guess at the order of events: writes happen in the order in which transactions ended (`ends`), as far as the
- * edges allow. Null if the edges form a cycle.
+ * Returns an initial guess at the event order: writes follow the order in which their transactions ended (`ends`), as far as the edges allow. Returns
+ * null if the edges form a cycle.
  */
 export function firstOrder({ graph, transactions, toWrite }: Events, ends: Int32Array): Int32Array | null {
   const places = new Int32Array(graph.begins.length - 1).fill(0x7fff_ffff);
@@ -12,15 +12,15 @@ export function firstOrder({ graph, transactions, toWrite }: Events, ends: Int32
 }
 
 /**
- * Sorts the nodes by `places`, as far as the edges allow: a node comes before its successors, even if its own place is later. Returns null if the
- * edges form a cycle.
+ * Sorts the nodes by `places`, as far as the edges allow: a node always precedes its successors, even if its own entry in `places` is later. Returns
+ * null if the edges form a cycle.
  */
 export function orderLike(graph: Graph, places: Int32Array): Int32Array | null {
   const sorted = sortedByEdges(graph);
   if (sorted === null) return null;
   const moments = earliestOfSuccessors(graph, sorted, places);
-  // The sort keys of the nodes: first the place in `moments`, then the rank in `sorted`. No node has a later place than its successors, so the rank
-  // only matters between nodes with the same place.
+  // Sort by the value in `moments`, then by rank in `sorted`. A node's moment is never later than its successors' moments, so the rank is needed only
+  // to break ties.
   const count = sorted.length;
   const keys = Float64Array.from(sorted, (node, rank) => (moments[node] as number) * count + rank).sort();
   return Int32Array.from(keys, (key) => sorted[key % count] as number);
@@ -46,7 +46,7 @@ export function sortedByEdges({ begins, edges }: Graph): Int32Array | null {
   return length === count ? sorted : null;
 }
 
-/** Returns for each node the earliest place among its own and those of all nodes that must come after it. Overwrites `places`. */
+/** For each node, returns the minimum of `places` over the node and all nodes that must follow it. Overwrites `places`. */
 function earliestOfSuccessors({ begins, edges }: Graph, sorted: Int32Array, places: Int32Array): Int32Array {
   for (let at = sorted.length - 1; at >= 0; at--) {
     const node = sorted[at] as number;

@@ -3,14 +3,14 @@ import { none } from './versions.ts';
 
 /**
  * The kinds of edges from one transaction to a later one:
- * - `ww`: the later transaction overwrote a version that the earlier one had written.
- * - `wr`: the later transaction read a version that the earlier one had written.
- * - `rw`: the later transaction overwrote a version that the earlier one had read.
- * - `process`: the same process completed the earlier transaction before it began the later one.
- * - `realtime`: the earlier transaction had completed before the later one began.
+ * - `ww`: the later transaction overwrote a version written by the earlier one.
+ * - `wr`: the later transaction read a version written by the earlier one.
+ * - `rw`: the later transaction overwrote a version read by the earlier one.
+ * - `process`: the same process completed the earlier transaction before starting the later one.
+ * - `realtime`: the earlier transaction completed before the later one began.
  *
- * The other kinds begin at helper nodes, through which one edge can stand for many. A path through helper nodes counts as one edge, whose kind is
- * that of the first edge of the path. `back` and `onward` are like `via`, but only some searches may follow them (`unfolded.ts`).
+ * Edges of the remaining kinds start at helper nodes, which let one edge represent many. A path through helper nodes counts as a single edge and
+ * takes its kind from the path's first edge. `back` and `onward` are like `via`, but only some searches may follow them (see `unfolded.ts`).
  */
 export const kinds = { ww: 0, wr: 1, rw: 2, process: 3, realtime: 4, via: 5, back: 6, onward: 7 } as const;
 
@@ -18,7 +18,7 @@ export type KindName = Exclude<keyof typeof kinds, 'via' | 'back' | 'onward'>;
 
 export const kindNames: readonly KindName[] = ['ww', 'wr', 'rw', 'process', 'realtime'];
 
-/** A directed graph. The edges of node `n` begin at index `begins[n]` of `edges` and end before index `begins[n + 1]`. */
+/** A directed graph. The outgoing edges of node `n` occupy the range [`begins[n]`, `begins[n + 1]`) of `edges`. */
 export interface Graph {
   readonly begins: Int32Array;
   /** The target and kind of each edge, packed by `edgeOf`. */
@@ -43,7 +43,7 @@ export class GraphBuilder {
   readonly #edges: IntList;
   #nodes: number;
 
-  /** `capacity`: estimated number of edges. */
+  /** `capacity` is the estimated number of edges. */
   constructor(transactions: number, capacity: number) {
     this.#nodes = transactions;
     [this.#sources, this.#edges] = [new IntList(capacity), new IntList(capacity)];
@@ -64,9 +64,9 @@ export class GraphBuilder {
   }
 
   /**
-   * Adds an rw edge from each reader to each writer other than itself. To keep the number of edges linear, the edges lead through two chains of
-   * helper nodes: one leads to the writers up to each position, the other to those from each position on. If a reader is also a writer, its edges
-   * enter the chains just before and just after its own position.
+   * Adds an rw edge from each reader to every writer other than itself. To keep the edge count linear, the edges are routed through two chains of
+   * helper nodes: one reaches each prefix of `writers`, and the other reaches each suffix. A reader that is also a writer links to the prefix just
+   * before and the suffix just after its own position.
    */
   addAntiDependencies(readers: readonly number[], writers: readonly number[]): void {
     if (readers.length < 2 || writers.length < 2) {
@@ -109,7 +109,7 @@ export function isPassing(kind: number): boolean {
   return kind >= kinds.via;
 }
 
-/** Calls `visit` for each edge, sorted by source. */
+/** Calls `visit` for each edge, in order of source node. */
 export function forEachEdge({ begins, edges }: Graph, visit: (from: number, to: number, kind: number) => void): void {
   for (let from = 0; from + 1 < begins.length; from++) {
     for (let at = begins[from] as number; at < (begins[from + 1] as number); at++) {
@@ -141,19 +141,20 @@ export function graphOf(nodes: number, sources: Int32Array, edges: Int32Array): 
   return { begins, edges: sorted };
 }
 
-/** A strongly connected component as a graph of its own. Its nodes are renumbered, with the transactions first. */
+/** A strongly connected component as a standalone graph. Its nodes are renumbered, with transactions first. */
 export interface Subgraph {
   readonly graph: Graph;
   readonly transactions: number;
-  /** For each node of the component: its number in the whole graph. */
+  /** Maps each node in the component to its number in the whole graph. */
   readonly nodes: Int32Array;
 }
 
 const data = (1 << kinds.ww) | (1 << kinds.wr);
 
 /**
- * Returns a function that extracts a strongly connected component of a graph, given its nodes. Duplicate edges are dropped. An rw edge is also
- * dropped if a ww or wr edge connects the same nodes, because the cycle with that edge is worse. `keepsAll` keeps such rw edges.
+ * Returns a function that extracts a strongly connected component from a graph, given the component's nodes. Duplicate edges are dropped. Unless
+ * `keepsAll` is set, an rw edge is also dropped if a ww or wr edge connects the same nodes, because the cycle through the ww or wr edge is more
+ * severe.
  */
 export function cutterOf(
   { begins, edges }: Graph,
@@ -228,7 +229,7 @@ export function filtered(graph: Graph, isWanted: (kind: number, from: number) =>
 
 /** Returns a path with the fewest edges from one node to another; null if there is none. */
 export function shortestPath({ begins, edges }: Graph, from: number, to: number): Edge[] | null {
-  /** For each node: the index of the edge by which the search reached the node. */
+  /** For each node, the index of the edge by which the search reached it. */
   const reachedBy = new Int32Array(begins.length - 1).fill(none);
   const sources = new Int32Array(begins.length - 1).fill(none);
   const queue = [from];

@@ -5,12 +5,12 @@ import { kinds } from './graph.ts';
 import type { Transactions } from './transactions.ts';
 import { none } from './versions.ts';
 
-/** The maximum number of intermediate transactions that a sentence names. If there are more, the sentence only states their number. */
+/** The maximum number of intermediate transactions named in a sentence. Any others are only counted. */
 const mostNamed = 3;
 
 /**
- * Explains in a clause why one transaction comes before another, if this follows from reads. `reasonToRead` explains why the second transaction read
- * from the first; it returns null if it did not.
+ * Returns a clause that explains an ordering of two transactions that was inferred from reads. `reasonToRead` explains how the second transaction
+ * read from the first, or returns null if there was no such read.
  */
 export function reasonOfInference(
   transactions: Transactions,
@@ -35,7 +35,7 @@ export function reasonOfInference(
   return `${first} wrote ${key} = ${earlier} before ${second} wrote ${later}${shows} (${why})`;
 }
 
-/** Explains why the last of these transactions comes after the first: directly, or by way of the transactions between them. */
+/** Explains why the last transaction in `by` follows the first, either directly or through the intermediate transactions. */
 function reasonToFollow(
   transactions: Transactions,
   by: readonly number[],

@@ -14,11 +14,11 @@ import type { VersionEdge } from './version-order.ts';
 import { none } from './versions.ts';
 
 /**
- * An isolation level that can be decided separately:
- * - `committed`: the order of writers before their readers has no cycle.
- * - `cursor`: in addition, no other transaction writes a key between a transaction's read and write of it.
+ * An isolation level that can be decided on its own:
+ * - `committed`: ordering writers before their readers produces no cycle.
+ * - `cursor`: in addition, no other transaction writes a key between a transaction's read and write of that key.
  * - `monotonic`, `atomic` and `causal`: see `read-axioms.ts`.
- * - `parallel`: like `causal`, and a transaction also knows all earlier writers of the keys that it writes.
+ * - `parallel`: like `causal`, but a transaction also knows all earlier writers of the keys it writes.
  * - Others: see `events.ts`.
  */
 export interface Level {
@@ -26,13 +26,13 @@ export interface Level {
   readonly scope: Scope;
 }
 
-/** Decides which isolation levels a history of registers satisfies. `known`: pairs of versions whose order is known. */
+/** Decides which isolation levels a register history satisfies. `known` lists the pairs of versions whose order is known. */
 export class Levels {
   readonly #transactions: Transactions;
   readonly #accesses: Accesses;
   readonly #known: readonly VersionEdge[];
   readonly #graphs = new Map<Scope, Graph>();
-  /** The searches for an order of the transactions, by rule and scope. Each continues where its last call stopped. */
+  /** The transaction order searches, keyed by rule and scope. Each search resumes where it last stopped. */
   readonly #searches = new Map<string, OrderSearch>();
   #isFoundStrict: boolean | null = null;
 
@@ -53,15 +53,15 @@ export class Levels {
     }, 0);
   }
 
-  /** Whether the history is strictly serializable, and therefore satisfies every level. The result is stored, so that the search runs only once. */
+  /** Whether the history is strictly serializable and therefore satisfies every level. The result is cached so that the search runs only once. */
   isStrict(budget: SearchBudget): boolean {
     this.#isFoundStrict ??= this.#isTimed && this.#search('serial', 'realtime', budget).kind === 'holds';
     return this.#isFoundStrict;
   }
 
   /**
-   * Whether the order in time includes the order of each session. This is not so for completions without invocations,
-   * which are ordered only within their session.
+   * Whether real-time order subsumes session order. It does not if a completion has no invocation, because such a transaction is ordered only within
+   * its session.
    */
   get #isTimed(): boolean {
     const { invocations, recorded } = this.#transactions;
@@ -85,15 +85,14 @@ export class Levels {
         return this.#judge(this.#graphOf(scope), directOrders(rule, this.#accesses));
       case 'causal': {
         const graph = this.#graphOf(scope);
-        // The edges by which a transaction knows earlier ones. They do not include the order of writes (ww), because a later writer need not know
-        // the earlier one.
+        // The edges through which a transaction knows earlier ones. Write order (ww) is excluded because a later writer need not know an earlier one.
         const known = this.#known.length === 0 ? graph : filtered(graph, (kind) => kind !== kinds.ww);
         return this.#causal(graph, scope, budget, known);
       }
     }
   }
 
-  /** Decides causal consistency. `known`: the edges by which a transaction knows earlier ones. */
+  /** Decides causal consistency. `known` holds the edges through which a transaction knows earlier ones. */
   #causal(graph: Graph, scope: Scope, budget: SearchBudget, known = graph): OrderDecision {
     const sorted = sortedByEdges(graph);
     if (sorted === null) return { kind: 'violated', cycle: null };
@@ -102,9 +101,9 @@ export class Levels {
   }
 
   /**
-   * Decides parallel snapshot isolation: the writes of each key have an order, and each writer knows all earlier
-   * writers of the key. First adds all orders that reads require, until nothing new follows. Then puts the remaining
-   * writes into some order. If that fails, it tries both orders of two writes that the attempt had fixed.
+   * Decides parallel snapshot isolation, which requires that each key's writes are ordered and that each writer knows all earlier writers of the key.
+   * The search first adds all orderings that the reads require, until it reaches a fixed point. It then guesses an order for the remaining writes. If
+   * the guess fails, it picks two writes that the guess had ordered and tries both orders.
    */
   #parallel(scope: Scope, budget: SearchBudget): OrderDecision {
     if (this.decide({ rule: 'snapshot', scope }, budget).kind === 'holds') return { kind: 'holds' };
@@ -125,8 +124,8 @@ export class Levels {
       const inOrder = this.#writesInOrder(sorted);
       const judged = this.#causal(withEdges(forced, inOrder), scope, { ...budget, steps });
       if (judged.kind !== 'violated') return judged;
-      // Whether the order of two writes is still open. This is always true once the budget is used up, because the search then ends in its next
-      // round.
+      // Whether two writes are still unordered. Always returns true once the budget is exhausted, because the search will stop in its next iteration
+      // anyway.
       const isOpen = ({ from, to }: { readonly from: number; readonly to: number }): boolean => {
         steps -= forced.edges.length;
         if (steps < 0 || budget.deadlineReached()) return true;
@@ -134,7 +133,7 @@ export class Levels {
       };
       const inCycle = (judged.cycle ?? []).filter(({ kind }) => kind === 'ww');
       const disputed = inCycle.find(isOpen) ?? inOrder.find(isOpen);
-      // If the order of no two writes is open, this contradiction cannot be avoided by another order.
+      // If all writes are already ordered, no other order can avoid this contradiction.
       if (disputed === undefined) {
         refuted ??= judged;
         continue;
@@ -146,8 +145,8 @@ export class Levels {
   }
 
   /**
-   * Returns the graph with all orders of writes that causality requires. If these orders contradict each other, or if the budget runs out, returns
-   * this result instead.
+   * Returns the graph extended with all write orders that causality requires. Returns an `OrderDecision` instead if these orders contradict each
+   * other or the budget runs out.
    */
   #saturated(graph: Graph, scope: Scope, budget: SearchBudget): Graph | OrderDecision {
     for (let known = graph; ; ) {
@@ -162,7 +161,7 @@ export class Levels {
     }
   }
 
-  /** Returns edges from each write of a key to the next write of the key, in the given order of nodes. */
+  /** Returns an edge from each write to the next write of the same key, following the node order in `sorted`. */
   #writesInOrder(sorted: Int32Array): Edge[] {
     const { writeBegins, writes, keys, keyCount } = this.#accesses;
     const last = new Int32Array(keyCount).fill(none);
@@ -179,9 +178,9 @@ export class Levels {
   }
 
   /**
-   * Searches for an order of the transactions that satisfies this level. An order that satisfies a stricter level, such as one that also respects
-   * sessions, proves this level as well. It is mostly found sooner, because it leaves fewer choices. So the searches for all these levels take
-   * turns, the strictest first, with more steps in each turn.
+   * Searches for a transaction order that satisfies this level. An order that satisfies a stricter level, such as one that also respects sessions,
+   * proves this level too, and is usually found faster because there are fewer choices. The searches for all these levels therefore take turns,
+   * strictest first, with a larger step limit in each round.
    */
   #search(rule: Rule, scope: Scope, budget: SearchBudget, accesses = this.#accesses): OrderDecision {
     const searches = accesses === this.#accesses ? this.#searches : new Map<string, OrderSearch>();
@@ -204,7 +203,7 @@ export class Levels {
     }
   }
 
-  /** Returns the levels that imply this level, the strictest first. This level itself comes last. */
+  /** Returns the levels that imply this level, strictest first and ending with the level itself. */
   #strictestFirst(rule: Rule, scope: Scope): { readonly rule: Rule; readonly scope: Scope }[] {
     const rules: readonly Rule[] = rule === 'serial' ? [rule] : ['serial', rule];
     return scopes
@@ -215,8 +214,8 @@ export class Levels {
   }
 
   /**
-   * Starts a search for an order that satisfies a level. `last` is the previous search, which was for a stricter level. If the history has times,
-   * the new search begins with the final order of the previous one. Otherwise it begins with a first guess (`firstOrder`).
+   * Starts a search for an order that satisfies a level. `last` is the previous search, which was for a stricter level. If the history has timing
+   * information, the new search starts from the previous search's final order. Otherwise it starts from an initial guess (`firstOrder`).
    */
   #begin(
     { rule, scope }: { readonly rule: Rule; readonly scope: Scope },
@@ -229,7 +228,9 @@ export class Levels {
     return new OrderSearch(events, order);
   }
 
-  /** Returns the place in the history where each transaction ended. Transactions of unknown outcome count as ending after all others. */
+  /**
+   * Returns the position in the history at which each transaction ended. Transactions with an unknown outcome are treated as ending after all others.
+   */
   #ends(): Int32Array {
     const { outcomes: all, invocations, completions, atPlace } = this.#transactions;
     return completions.map((place, at) =>
@@ -237,9 +238,7 @@ export class Levels {
     );
   }
 
-  /**
-   * Returns the graph of the order that every model requires: writers before their readers, the known order of versions, and the order of the scope.
-   */
+  /** Returns the graph of orderings that every model requires: writers before their readers, the known version order, and the scope's own order. */
   #graphOf(scope: Scope): Graph {
     const known = this.#graphs.get(scope);
     if (known !== undefined) return known;
@@ -263,7 +262,7 @@ export class Levels {
     return graph;
   }
 
-  /** For each transaction: the last one of its process that had completed before it began; or none. */
+  /** Maps each transaction to the last transaction that its process completed before starting it, or `none`. */
   #sessionsOf(scope: Scope): Int32Array {
     const { count, atPlace, processes, processNames, invocations, outcomes: all } = this.#transactions;
     const sessions = new Int32Array(count).fill(none);
@@ -280,9 +279,7 @@ export class Levels {
     return sessions;
   }
 
-  /**
-   * Decides whether the graph remains free of cycles when these orders of writes are added. `known`: the part of the graph that proves these orders.
-   */
+  /** Decides whether the graph stays acyclic when the given write orders are added. `known` is the part of the graph that proves those orders. */
   #judge(graph: Graph, orders: Orders, known = graph): OrderDecision {
     const edges = this.#edgesOf(orders);
     const all = withEdges(graph, edges);
@@ -306,7 +303,7 @@ export class Levels {
     for (let at = 0; at < before.length; at++) {
       const [first, second, reader] = [before.at(at), after.at(at), readers.at(at)];
       const [from, to] = [writers[first] as number, writers[second] as number];
-      // If the later state is the initial one, it has no writer. The edge then leads from its reader, which came before all writers of the key.
+      // If the later state is the initial state, it has no writer. In that case the edge starts at its reader, which precedes all writers of the key.
       edges.push(
         to === none
           ? { from: reader, to: from, kind: kinds.rw, before: second, after: first, reader }
@@ -321,9 +318,9 @@ function undecidedBy(budget: SearchBudget): OrderDecision {
   return { kind: 'undecided', reason: budget.deadlineReached() ? 'time' : 'steps' };
 }
 
-/** Maximum number of steps of a search in its first turn, for each edge of the graph. The limit grows by a factor in each later turn. */
+/** The step limit for a search's first turn, per edge in the graph. The limit is multiplied by `turnGrowth` on each later turn. */
 const stepsPerEdge = 20;
 const turnGrowth = 4;
 
-/** The maximum number of edges that are tried in search of a short cycle. For each of them, the shortest cycle through the edge is searched. */
+/** The maximum number of edges to try when looking for a short cycle. Each attempt finds the shortest cycle through one edge. */
 const mostTried = 20;

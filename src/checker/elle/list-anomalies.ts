@@ -4,7 +4,7 @@ import { describeLostUpdate, LostUpdates, type Update } from './lost-updates.ts'
 import { intermediateWrites, type Transactions } from './transactions.ts';
 import { elementText, none, shownList, type Value } from './versions.ts';
 
-/** Finds all anomalies that concern one transaction, one read, or one key, each in one pass. */
+/** Finds all anomalies that are local to a single transaction, read or key, making one pass for each of the three. */
 export function reportListAnomalies(order: ListOrder, report: Report): void {
   const scan = new Scan(order, report);
   scan.reads();
@@ -17,14 +17,14 @@ class Scan {
   readonly #transactions: Transactions;
   readonly #report: Report;
   /**
-   * For each list that was read (chain): the position of the first element that only a failed transaction appended, or that nobody appended; or
-   * `none`.
+   * For each chain (a list that was read), the position of the first element appended only by a failed transaction (`#abortedAt`) or never appended
+   * at all (`#garbageAt`), or `none`.
    */
   readonly #abortedAt: Int32Array;
   readonly #garbageAt: Int32Array;
-  /** For each micro-operation: 1 if it is an append and the same transaction appends to the key again later. */
+  /** For each micro-operation, 1 if it is an append and the same transaction later appends to the same key. */
   readonly #intermediate: Uint8Array;
-  /** For each key: the previous micro-operation of the current transaction on that key. */
+  /** For each key, the current transaction's latest micro-operation on that key. */
   readonly #latest: Int32Array;
 
   constructor(order: ListOrder, report: Report) {
@@ -67,8 +67,8 @@ class Scan {
   }
 
   /**
-   * Checks each transaction, and reports missed-own-write, internal, future-read, G-cursor and lost-update. The first three are reported once for
-   * each transaction.
+   * Checks each transaction and reports missed-own-write, internal, future-read, G-cursor and lost-update. The first three are reported only once per
+   * transaction.
    */
   transactions(): void {
     const { outcomes, begins, writes, keys } = this.#transactions;
@@ -96,10 +96,7 @@ class Scan {
     for (const appends of updates.lost) this.#lostUpdate(appends);
   }
 
-  /**
-   * Checks the order of appends of each key, and reports dirty-update: a committed transaction appended an element after an element of a failed
-   * transaction.
-   */
+  /** Checks each key's append order and reports dirty-update, in which a committed transaction's element follows a failed transaction's element. */
   orders(): void {
     const { lists, longestChains } = this.#order;
     const { versions } = this.#transactions;
@@ -181,8 +178,9 @@ class Scan {
   }
 
   /**
-   * Whether a read agrees with the earlier reads and appends of its own transaction (Cerone's axiom INT). Otherwise it is reported. `isFirst`: no
-   * earlier read of the transaction was wrong. After a wrong read, only reads that lack an append of their own transaction are reported.
+   * Checks that a read is consistent with its own transaction's earlier reads and appends (Cerone's INT axiom), and reports it if not. `isFirst` is
+   * true if the transaction has had no inconsistent read so far. After the first one, only reads that miss one of the transaction's own appends are
+   * reported.
    */
   #isExpected(micro: number, previous: Int32Array, isFirst: boolean): boolean {
     const { lists } = this.#order;
@@ -214,7 +212,7 @@ class Scan {
     return false;
   }
 
-  /** Whether a read lacks an earlier append of its own transaction. */
+  /** Whether a read misses an earlier append by its own transaction. */
   #missesOwn(micro: number, previous: Int32Array): boolean {
     const { operands, writes } = this.#transactions;
     for (let before = previous[micro] as number; before !== none; before = previous[before] as number) {
@@ -232,7 +230,7 @@ class Scan {
     return true;
   }
 
-  /** Whether an append is missing from all earlier reads of its own transaction. */
+  /** Whether an appended element is absent from all earlier reads in the same transaction. */
   #isNew(micro: number, previous: Int32Array): boolean {
     const { lists } = this.#order;
     const { operands, writes, versions } = this.#transactions;
@@ -256,7 +254,7 @@ class Scan {
     return lists.versionsOf(lists.chain(read)).slice(0, lists.length(read)).includes(version);
   }
 
-  /** Returns the version that a read found, as an index into `successors`. Returns `none` if that version is unknown. */
+  /** Returns the version that a read observed, as an index into `successors`, or `none` if that version is unknown. */
   #slotOf(micro: number): number {
     const { lists, shared, offsets } = this.#order;
     const { keys, operands, versions } = this.#transactions;
@@ -304,7 +302,10 @@ class Scan {
     });
   }
 
-  /** Reports an anomaly of the read `micro`. `tell` returns the fault in words, the element that proves it, and the other transactions involved. */
+  /**
+   * Reports an anomaly in the read `micro`. `tell` returns a description of the problem, the element that proves it, and the other transactions
+   * involved.
+   */
   #tell(
     kind: string,
     micro: number,

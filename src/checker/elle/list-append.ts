@@ -13,9 +13,8 @@ import type { UnreadOrder, UnreadWriters } from './unread-order.ts';
 import { elementText, none, shownList } from './versions.ts';
 
 /**
- * Analyses lists to which each element is appended once. A read shows the order of all appends before it, so the
- * longest read of a key gives the order of its versions (Kingsbury and Alvaro 2020). Appends that no read shows come
- * last.
+ * Analyses a history of lists in which each element is appended only once. A read reveals the order of all appends before it, so a key's longest read
+ * determines its version order (Kingsbury and Alvaro 2020). Appends that no read observes are ordered last.
  */
 export function analyzeLists(history: Iterable<Operation>): Analysis {
   let lists: Lists | undefined;
@@ -72,7 +71,7 @@ class ListAnalysis implements Analysis {
     return new Set(keys.subarray(begins[transaction], begins[transaction + 1]));
   }
 
-  /** Whether a transaction had read the longest known list of a key before it appended to the key. */
+  /** Whether a transaction read the key's longest known list before appending to the key. */
   #hasReadLatest(transaction: number, key: number): boolean {
     const { begins, keys, writes, operands } = this.transactions;
     const { lists, shared, offsets, successors } = this.#order;
@@ -205,10 +204,7 @@ export function ambiguities(transactions: Transactions, wrote: 'appended' | 'wri
   });
 }
 
-/**
- * Adds the ww edges: from the writer of each version to the writer of the next, and from the last to the appends that
- * no read shows.
- */
+/** Adds the ww edges: from each version's writer to the next version's writer, and from the last writer to the writers of unobserved appends. */
 function addOrder({ transactions, lists, longestChains, places, unread }: ListOrder, graph: GraphBuilder): void {
   longestChains.forEach((longest, key) => {
     if (longest === none || isAmbiguous(transactions.versions, key)) return;
@@ -226,18 +222,18 @@ function addOrder({ transactions, lists, longestChains, places, unread }: ListOr
   });
 }
 
-/** Adds the edges that follow from reads: wr edges from writers to their readers, and rw edges from readers to the writers of the next versions. */
+/** Adds the edges implied by reads: wr edges from writers to their readers, and rw edges from each reader to the writer of the next version. */
 function addReads(order: ListOrder, graph: GraphBuilder): void {
   const { transactions, lists, shared, offsets, successors, unread } = order;
   const { owners, writes, keys, operands, versions } = transactions;
-  /** For each key: the transactions that read the longest known list of the key. */
+  /** For each key, the transactions that read its longest known list. */
   const lastReaders = new Map<number, Set<number>>();
   for (let micro = 0; micro < owners.length; micro++) {
     const key = keys[micro] as number;
     if (writes[micro] === 1 || isAmbiguous(versions, key)) continue;
     const reader = owners[micro] as number;
     const read = operands[micro] as number;
-    // The last version in the list that another transaction wrote. The reader's own appends come after it and are skipped.
+    // The last version in the list written by another transaction. The reader's own appends follow it and are skipped.
     const version = lastOfOthers(order, read, reader);
     if (version !== none) graph.add(writerOf(transactions, version), reader, kinds.wr);
     if (!isOnTrunk(lists, shared, read)) continue;

@@ -4,24 +4,24 @@ import type { Lists } from './lists.ts';
 import type { Transactions } from './transactions.ts';
 import { none, type Versions } from './versions.ts';
 
-/** The order of each key's versions, as far as reads show it. */
+/** Each key's version order, to the extent that reads reveal it. */
 export interface ListOrder {
   readonly transactions: Transactions;
   readonly lists: Lists;
-  /** For each key: the longest chain, or none. */
+  /** For each key, its longest chain, or `none`. */
   readonly longestChains: Int32Array;
-  /** For each chain: the number of elements at its beginning that it has in common with the longest chain of its key. */
+  /** For each chain, the length of the prefix it shares with its key's longest chain. */
   readonly shared: Int32Array;
-  /** For each version: its position in the longest chain of its key, or `none`. */
+  /** For each version, its position in its key's longest chain, or `none`. */
   readonly places: Int32Array;
-  /** For each key: the index in `successors` where the entries of the key begin. */
+  /** For each key, the index in `successors` at which its entries start. */
   readonly offsets: Int32Array;
   /**
-   * For each key and each possible length of a read: the transaction that appended the next element, or `none`. Appends of failed transactions are
+   * For each key and each possible read length, the transaction that appended the next element, or `none`. Appends by failed transactions are
    * skipped.
    */
   readonly successors: Int32Array;
-  /** For each key: the transactions whose appends no read shows. Their appends come after all others. */
+  /** For each key, the transactions with appends that no read observed. These appends are ordered after all others. */
   readonly unread: ReadonlyMap<number, ReadonlySet<number>>;
 }
 
@@ -83,15 +83,15 @@ function unreadOf(transactions: Transactions, lists: Lists): Map<number, Set<num
   return unread;
 }
 
-/** Whether a read is a prefix of the longest chain of its key. If so, its position in the order of versions is known. */
+/** Whether a read is a prefix of its key's longest chain. If so, its position in the version order is known. */
 export function isOnTrunk(lists: Lists, shared: Int32Array, read: number): boolean {
   const chain = lists.chain(read);
   return chain === none || lists.length(read) <= (shared[chain] as number);
 }
 
 /**
- * Returns the last version in a read that a transaction other than `reader` wrote. Skips versions of failed or unknown writers. Returns `none` if no
- * version is left.
+ * Returns the last version in a read that was written by a transaction other than `reader`, or `none` if there is no such version. Versions from
+ * failed or unknown writers are skipped.
  */
 export function lastOfOthers({ transactions, lists }: ListOrder, read: number, reader: number): number {
   const chain = lists.chain(read);

@@ -2,36 +2,36 @@ import { IntList } from '../int-list.ts';
 import { BadValue } from './transactions.ts';
 import { none, toValue, type Value, type Versions } from './versions.ts';
 
-/** A list that a read returned. Shorter reads of the same key can be prefixes of it. */
+/** A list returned by a read. Shorter reads of the same key may be prefixes of it. */
 interface Chain {
   readonly elements: Value[];
   readonly versions: number[];
-  /** The position of the first element that the list contains twice, or `none`. */
+  /** The position of the first duplicate element, or `none`. */
   duplicateAt: number;
 }
 
 /**
- * The maximum number of chains of a key with which a read is compared. Further contradictions would prove nothing new, and the cost would be
+ * The maximum number of a key's chains that a read is compared against. Further contradictions would prove nothing new, and the cost would be
  * quadratic.
  */
 const mostCompared = 8;
 
 /**
- * The lists that were read for each key. If all appends to a key have one order, its reads are prefixes of the longest
- * one. So only that one is stored as a chain, and each read as a chain and a length. Contradicting reads make several
- * chains. The longest of them (the first, if several are as long) is taken as the order of versions.
+ * The lists read from each key. If a key's appends have a single order, all its reads are prefixes of the longest one. Only the longest list is
+ * therefore stored, as a chain, and each read is stored as a chain and a length. Conflicting reads create additional chains. The longest chain (the
+ * first, in case of a tie) is taken as the version order.
  */
 export class Lists {
   readonly #versions: Versions;
   readonly #chains: Chain[] = [];
-  /** For each key: the numbers of its chains. */
+  /** For each key, the numbers of its chains. */
   readonly #chainsOf: number[][] = [];
-  /** For each key: the number of its longest chain. */
+  /** For each key, the number of its longest chain. */
   readonly #longestChains: number[] = [];
-  /** For each read: the number of its chain, or none. */
+  /** For each read, the number of its chain, or `none`. */
   readonly #chainOf = new IntList();
   readonly #lengths = new IntList();
-  /** For each version: 1 if any read shows it. */
+  /** For each version, 1 if any read observed it. */
   readonly #seen = new IntList();
 
   constructor(versions: Versions) {
@@ -52,12 +52,12 @@ export class Lists {
     return this.#lengths.at(read);
   }
 
-  /** The chain of a read; none if it found an empty list. */
+  /** Returns a read's chain, or `none` if the read returned an empty list. */
   chain(read: number): number {
     return this.#chainOf.at(read);
   }
 
-  /** The versions of a chain, in order. */
+  /** The versions in a chain, in order. */
   versionsOf(chain: number): readonly number[] {
     return (this.#chains[chain] as Chain).versions;
   }
@@ -67,13 +67,13 @@ export class Lists {
     return chain === undefined ? [] : chain.elements.slice(0, this.length(read));
   }
 
-  /** The last version in a read, or none. */
+  /** The last version in a read, or `none`. */
   last(read: number): number {
     const chain = this.#chains[this.chain(read)];
     return chain === undefined ? none : (chain.versions[this.length(read) - 1] as number);
   }
 
-  /** The place of the first repeated element in a read, or none. */
+  /** The position of the first duplicate element in a read, or `none`. */
   duplicateAt(read: number): number {
     const at = this.#chains[this.chain(read)]?.duplicateAt ?? none;
     return at < this.length(read) ? at : none;
@@ -83,7 +83,7 @@ export class Lists {
     return this.#chains.length;
   }
 
-  /** Whether any read shows the version. */
+  /** Whether any read observed the version. */
   isSeen(version: number): boolean {
     return version < this.#seen.length && this.#seen.at(version) === 1;
   }
@@ -92,12 +92,12 @@ export class Lists {
     return this.#chainsOf[key] ?? [];
   }
 
-  /** The longest of a key's chains, or none. */
+  /** A key's longest chain, or `none`. */
   longestChainOf(key: number): number {
     return this.#longestChains[key] ?? none;
   }
 
-  /** The length of the common beginning of two chains. */
+  /** The length of the common prefix of two chains. */
   common(a: number, b: number): number {
     const [first, second] = [this.versionsOf(a), this.versionsOf(b)];
     const most = Math.min(first.length, second.length);
@@ -138,7 +138,7 @@ export class Lists {
     if (longest === none || versions.length > this.versionsOf(longest).length) this.#longestChains[key] = number;
   }
 
-  /** Whether a chain contains a version. If it is the only chain of its key, it contains every version that was read. */
+  /** Whether a chain contains a version. If a key has only one chain, that chain contains every version read from the key. */
   #holds(key: number, chain: Chain, version: number): boolean {
     return this.isSeen(version) && (this.chainsOf(key).length < 2 || chain.versions.includes(version));
   }

@@ -3,25 +3,25 @@ import { nameOf, operationsOf } from './analysis.ts';
 import type { Transactions } from './transactions.ts';
 import { elementText, none } from './versions.ts';
 
-/** An update: a transaction read a key and then wrote it. Contains both micro-operations. */
+/** A read of a key followed by a write to that key in the same transaction. The fields identify the two micro-operations. */
 export interface Update {
   readonly read: number;
   readonly write: number;
 }
 
 /**
- * Finds lost updates: several transactions read the same version of a key and then wrote the key. This does not depend
- * on the order of their writes or on later reads, so it finds more than the search for cycles.
+ * Finds lost updates, in which several transactions read the same version of a key and then write the key. The check does not depend on write order
+ * or on later reads, so it catches cases that the cycle search misses.
  */
 export class LostUpdates {
   readonly #transactions: Transactions;
   readonly #slotOf: (read: number) => number;
-  /** For each version: the first update that began with a read of the version, as the read (`#reads`) and the write (`#writes`); or `none`. */
+  /** For each version, the read (`#reads`) and write (`#writes`) of the first update that read that version, or `none`. */
   readonly #reads: Int32Array;
   readonly #writes: Int32Array;
   readonly #found = new Map<number, Update[]>();
 
-  /** `slotOf` returns the number of the version that a read found, or `none` if it is unknown. Numbers are less than `slots`. */
+  /** `slotOf` returns the number of the version that a read observed, or `none` if it is unknown. Version numbers are less than `slots`. */
   constructor(transactions: Transactions, slots: number, slotOf: (read: number) => number) {
     this.#transactions = transactions;
     this.#slotOf = slotOf;
@@ -30,14 +30,14 @@ export class LostUpdates {
   }
 
   /**
-   * Records a write of a committed transaction. If the transaction had read the key before, this is an update, and the number of the last such read
-   * is returned; otherwise `none`. `previous`: for each micro-operation, the previous one of the same transaction on the same key.
+   * Records a write by a committed transaction. If the transaction read the key earlier, the write is an update and the last such read is returned.
+   * Otherwise returns `none`. `previous` links each micro-operation to the same transaction's previous one on the same key.
    */
   take(write: number, previous: Int32Array): number {
     const { writes } = this.#transactions;
     let read = none;
     for (let before = previous[write] as number; before !== none; before = previous[before] as number) {
-      // A transaction makes at most one update of each key: its first write of the key, with the last read before that write.
+      // A transaction has at most one update per key: its first write to the key, paired with the last read before that write.
       if (writes[before] === 1) return none;
       if (read === none) read = before;
     }
@@ -60,10 +60,10 @@ export class LostUpdates {
   }
 }
 
-/** Maximum number of transactions that a sentence names. */
+/** The maximum number of transactions named in a sentence. */
 const mostNamed = 3;
 
-/** Describes a lost update in a sentence. `found`: the version that all of the transactions read, in words. */
+/** Describes a lost update in a sentence. `found` is the display text for the version that all the transactions read. */
 export function describeLostUpdate(
   transactions: Transactions,
   updates: readonly Update[],

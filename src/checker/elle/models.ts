@@ -2,33 +2,31 @@ import { noSuchName } from '../../base/errors.ts';
 import { closureOf, union, withImplying } from './anomalies.ts';
 
 interface Model {
-  /** The names of weaker models. Whenever this model holds, they hold as well. */
+  /** The names of the weaker models that this model implies. */
   readonly implies: readonly string[];
-  /** Anomalies that this model forbids, in addition to those of the weaker models. */
+  /** Anomalies that this model forbids, beyond those forbidden by the weaker models. */
   readonly forbids: readonly string[];
   /**
-   * The name of a stronger model, for a model that a history cannot decide completely. If the stronger model holds, so does this one. Otherwise the
-   * verdict about this one is unknown, unless an anomaly rules it out.
+   * The name of a stronger model that proves this one. It is set only if a history cannot fully decide this model. If the stronger model does not
+   * hold, the verdict for this one is unknown, unless an anomaly rules it out.
    */
   readonly shownBy?: string;
 }
 
 /**
- * The consistency models, from Adya (1999), Adya, Liskov and O'Neil (2000), Bailis et al. (2014), Cerone, Bernardi and Gotsman
- * (2015), Cerone and Gotsman (2016), Daudjee and Salem (2004, 2006), Liu et al. (2018), Biswas and Enea (2019), and Kingsbury and
- * Alvaro (2020). `docs/isolation.md` explains each. The strong variants of a model add the order in time, the strong session variants
- * the order within each process.
+ * The consistency models, from Adya (1999), Adya, Liskov and O'Neil (2000), Bailis et al. (2014), Cerone, Bernardi and Gotsman (2015), Cerone and
+ * Gotsman (2016), Daudjee and Salem (2004, 2006), Liu et al. (2018), Biswas and Enea (2019), and Kingsbury and Alvaro (2020). Each is explained in
+ * `docs/isolation.md`. A model's strong variant adds real-time order, and its strong session variant adds process order.
  */
 const models: Readonly<Record<string, Model>> = {
-  // G0 is the only anomaly in this list that Adya's definition of the level forbids. The others cannot occur in a history as Adya defines it, at any
-  // level.
+  // Of these anomalies, Adya's definition of this level forbids only G0. The others cannot occur at any level under Adya's definition of a history.
   'read-uncommitted': {
     implies: [],
     forbids: ['G0', 'duplicate-elements', 'cyclic-versions', 'version-mismatch', 'garbage-read', 'missed-own-write'],
   },
   'read-committed': { implies: ['read-uncommitted'], forbids: ['G1'] },
   'monotonic-view': { implies: ['read-committed'], forbids: ['G-monotonic'] },
-  // The definition of monotonic snapshot read depends on when the database began each read, which a history does not show.
+  // The definition of monotonic snapshot read depends on when the database started each read, which a history does not record.
   'monotonic-snapshot-read': { implies: ['read-committed'], forbids: [], shownBy: 'snapshot-isolation' },
   'monotonic-atomic-view': {
     implies: ['read-committed'],
@@ -95,7 +93,7 @@ const models: Readonly<Record<string, Model>> = {
     implies: ['strong-session-serializable', 'strong-snapshot-isolation', 'linearizable'],
     forbids: ['G2-realtime'],
   },
-  // `linearizable` and `sequential` concern single operations on single objects, not transactions on several.
+  // `linearizable` and `sequential` apply to single operations on single objects, not to multi-object transactions.
   linearizable: { implies: ['sequential'], forbids: [], shownBy: 'strong-serializable' },
   sequential: { implies: ['PRAM', 'writes-follow-reads'], forbids: [], shownBy: 'strong-session-serializable' },
   PRAM: {
@@ -114,8 +112,8 @@ const models: Readonly<Record<string, Model>> = {
 };
 
 /**
- * Other names of the models. Clients only see results of reads, which cannot distinguish conflict serializable, view
- * serializable and one-copy serializable executions.
+ * Alternative model names. Clients see only read results, which cannot distinguish between conflict-serializable, view-serializable and one-copy
+ * serializable executions.
  */
 const aliases: Readonly<Record<string, string>> = {
   'strict-serializable': 'strong-serializable',
@@ -142,7 +140,7 @@ const aliases: Readonly<Record<string, string>> = {
   'strong-session-PL-2': 'strong-session-read-committed',
 };
 
-/** Returns the stronger model that proves this one, for a model that a history cannot decide completely. Returns null for all other models. */
+/** If a history cannot fully decide the named model, returns the stronger model that proves it. Otherwise returns null. */
 export function shownBy(name: string): string | null {
   return models[name]?.shownBy ?? null;
 }
@@ -158,10 +156,10 @@ export function consistencyModelNamed(name: string): string {
   throw noSuchName('bad-option', 'consistency model', name, consistencyModelNames);
 }
 
-/** For each model: itself and all weaker models. */
+/** Maps each model to itself and all weaker models. */
 const weakerThan = closureOf(Object.keys(models), (name) => models[name]?.implies ?? []);
 
-/** For each model: the anomalies that rule it out. */
+/** Maps each model to the anomalies that rule it out. */
 const ruledOutBy: ReadonlyMap<string, ReadonlySet<string>> = new Map(
   [...weakerThan].map(([name, weaker]) => [
     name,

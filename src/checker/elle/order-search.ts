@@ -7,48 +7,47 @@ import { none } from './versions.ts';
 
 export type OrderDecision =
   | { readonly kind: 'holds' }
-  /** No order is possible. `cycle`: the proof; null if the known order is itself a cycle, which the search for cycles reports. */
+  /** No order is possible. `cycle` is the proof, or null if the known order already contains a cycle, which the cycle search reports. */
   | { readonly kind: 'violated'; readonly cycle: readonly CycleEdge[] | null }
   | { readonly kind: 'undecided'; readonly reason: 'time' | 'steps' };
 
-/** The limits of a search. `steps` is the maximum number of edges followed and events moved. A computer does about 50 million of them in a second. */
+/**
+ * Limits for a search. `steps` caps the number of edges traversed plus events moved. A typical machine performs about 50 million steps per second.
+ */
 export interface SearchBudget {
   readonly steps: number;
   deadlineReached(): boolean;
 }
 
-/** A choice between two edges of the graph: one of them must be added. */
+/** A choice between two edges, one of which must be added to the graph. */
 interface Dispute {
   readonly first: InferredEdge;
   readonly second: InferredEdge;
 }
 
 /**
- * Searches an order of events in which each read returns what it did in the history. It starts with an approximate
- * order. Wherever a read finds a different state, one of two edges must be added: the other write comes before the one
- * that was read, or after the read. If only one of them is possible, it is forced. Otherwise one is chosen, and
- * replaced by the other if it turns out to be impossible; unrelated choices are kept (conflict-directed backjumping,
- * Prosser 1993). So the answer "impossible" is a proof, and a found order was checked read by read.
+ * Searches for an event order in which every read returns the value recorded in the history, starting from an approximate order. Whenever a read
+ * finds a different state, one of two edges must be added: the conflicting write either precedes the write that was read or follows the read. If only
+ * one edge is possible, it is forced. Otherwise the search picks one, and switches to the other if that choice proves impossible, keeping unrelated
+ * choices (conflict-directed backjumping, Prosser 1993). A result of "impossible" is therefore a proof, and any order found has been verified read by
+ * read.
  */
 export class OrderSearch {
   readonly #events: Events;
   readonly #order: EventOrder | null;
-  /**
-   * `#shown` contains the edges that were added. For each of them, `#others` contains the edge that could have been chosen instead, or null if there
-   * was no choice.
-   */
+  /** `#shown` holds the added edges. For each one, `#others` holds the alternative edge, or null if there was no choice. */
   readonly #shown: InferredEdge[] = [];
   readonly #others: (InferredEdge | null)[] = [];
 
-  /** `first`: a topological order of all nodes, which will be modified; null if there is none. */
+  /** `first` is a topological order of all nodes, or null if there is none. It is modified in place. */
   constructor(events: Events, first: Int32Array | null) {
     this.#events = events;
     this.#order = first === null ? null : new EventOrder(events.graph, first);
   }
 
   /**
-   * Returns the position of each event in the present order, for the nodes of another graph of events of the same transactions. A search for another
-   * level can begin with them. Returns null if there is no order.
+   * Returns each event's position in the current order, indexed by the nodes of another event graph for the same transactions. A search for another
+   * level can use these positions as its starting point. Returns null if there is no order.
    */
   placesFor({ transactions, toWrite, graph }: Events): Int32Array | null {
     if (this.#order === null) return null;
@@ -77,14 +76,14 @@ export class OrderSearch {
     return { kind: 'holds' };
   }
 
-  /** Adds one of two edges to the graph. If neither is possible, adds nothing and returns the earlier choices that prevent them. */
+  /** Adds one of the two edges to the graph. If neither is possible, adds nothing and returns the earlier choices that rule them out. */
   #settle(order: EventOrder, { first, second }: Dispute): Choices | null {
     const [notFirst, notSecond] = [order.whyNot(first.from, first.to), order.whyNot(second.from, second.to)];
     if (notFirst !== null && notSecond !== null) return merged(notFirst, notSecond);
     if (notFirst !== null) this.#add(order, second, notFirst, null);
     else if (notSecond !== null) this.#add(order, first, notSecond, null);
     else {
-      // Both edges are possible. The one that moves events by the shorter distance is chosen.
+      // Both edges are possible, so choose the one that moves events the shorter distance.
       const isFirstNearer = order.distance(first.to, first.from) < order.distance(second.to, second.from);
       const [chosen, other] = isFirstNearer ? [first, second] : [second, first];
       this.#add(order, chosen, null, other);
@@ -92,7 +91,7 @@ export class OrderSearch {
     return null;
   }
 
-  /** Replaces the last of the conflicting choices by its alternative, and undoes all edges that were added after it. */
+  /** Replaces the last of the conflicting choices with its alternative, and removes all edges added after it. */
   #revise(order: EventOrder, clash: Choices): void {
     const last = clash.at(-1) as number;
     const other = this.#others[last] as InferredEdge;
@@ -112,7 +111,7 @@ export class OrderSearch {
     const beginOf = (transaction: number): number => (rule === 'prefix' ? transaction + toWrite : transaction);
     const first: InferredEdge = {
       from: rival + toWrite,
-      // If the read found the initial state, this edge is impossible, because no write comes before that state. So it leads from a node to itself.
+      // If the read observed the initial state, this edge is impossible, because no write precedes that state. Represent it as a self-loop.
       to: writer === none ? rival + toWrite : beginOf(writer),
       kind: kinds.ww,
       ...{ before: other, after: state, reader },
@@ -124,7 +123,7 @@ export class OrderSearch {
     return { first, second };
   }
 
-  /** Returns the cycle that proves a contradiction. It consists of the second edge and of edges that do not depend on any choice. */
+  /** Returns the cycle that proves a contradiction. It consists of the dispute's `second` edge plus edges that do not depend on any choice. */
   #cycle(order: EventOrder, { second }: Dispute): readonly CycleEdge[] | null {
     const path = shortestPath(order.graphWith(order.added), second.to, second.from);
     if (path === null) return null;
@@ -138,8 +137,8 @@ function merged(some: Choices, others: Choices): Choices {
 }
 
 /**
- * A conflict between the present order and the history: a transaction found `state`, but in this order the key holds `other`. `reader` is the
- * transaction. It is `none` if two writers conflict: one wrote `state` before the writer of `other` had ended.
+ * A conflict between the current order and the history: transaction `reader` observed `state`, but in this order the key holds `other`. `reader` is
+ * `none` for a write-write conflict, in which the writer of `state` began before the writer of `other` had finished.
  */
 interface Surprise {
   readonly reader: number;
@@ -147,16 +146,13 @@ interface Surprise {
   readonly other: number;
 }
 
-/** Executes the events in order, and stops when a read does not return what it did in the history. */
+/** Executes the events in order, stopping when a read returns something other than what the history recorded. */
 export class Replay {
   readonly #events: Events;
   readonly #order: EventOrder;
-  /** For each key: its state after the events so far. */
+  /** Each key's state after the events executed so far. */
   readonly #current: Int32Array;
-  /**
-   * The data to undo events. `#overwritten` contains the states that events have overwritten, in order. `#counts` contains the number of such states
-   * before each event.
-   */
+  /** The undo log. `#overwritten` lists the overwritten states in order, and `#counts` records its length before each event. */
   readonly #overwritten = new IntList();
   readonly #counts: Int32Array;
   #place = 0;
@@ -169,7 +165,7 @@ export class Replay {
     this.#counts = new Int32Array(order.nodes.length);
   }
 
-  /** Executes events until the next conflict, and returns the conflict. Returns null if the end is reached. */
+  /** Executes events up to the next conflict and returns that conflict, or null if it reaches the end. */
   next(): Surprise | null {
     const { nodes } = this.#order;
     const { transactions, toWrite } = this.#events;
@@ -184,7 +180,7 @@ export class Replay {
     return null;
   }
 
-  /** Undoes all events from this position in the order on. */
+  /** Undoes all events at or after position `place` in the order. */
   goBackTo(place: number): void {
     this.#place = Math.min(place, this.#place);
     const { keys } = this.#events.accesses;

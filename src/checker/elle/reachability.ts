@@ -2,16 +2,17 @@ import { componentsOf } from './components.ts';
 import { type Graph, graphOf, reversed, targetOf } from './graph.ts';
 
 /**
- * A topological order of the components: the place of a node grows along each edge, or stays equal within a component.
- * Nodes with similar numbers get similar places if the edges allow it.
+ * Returns each node's position in a topological order of the components. Positions increase along edges between components and are equal within a
+ * component. Nodes with nearby numbers get nearby positions where the edges allow it.
  */
 export function topologicalOrder(graph: Graph): Int32Array {
   return componentsOf(reversed(graph));
 }
 
 /**
- * Returns for each pair of nodes whether a path leads from the first to the second. Returns null if `isTooLong` makes it give up. Each pass through
- * the graph follows the paths from 32 nodes at once, with one bit for each. It covers only the part of the order where these paths can end.
+ * For each pair of nodes, determines whether there is a path from the first to the second. Gives up and returns null if `isTooLong` returns true.
+ * Each pass over the graph follows paths from 32 source nodes in parallel, using one bit per source, and covers only the part of the order in which
+ * those paths can end.
  */
 export function pathsBetween(
   graph: Graph,

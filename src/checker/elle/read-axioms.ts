@@ -4,18 +4,17 @@ import type { Accesses } from './accesses.ts';
 import { none } from './versions.ts';
 
 /**
- * Models in which reads alone determine an order of writes (Biswas and Enea 2019). If a transaction reads a key from
- * one writer and must know another writer of that key, the other write came first. The model holds if these orders, the
- * reads and the sessions form no cycle.
+ * Models in which reads alone determine a write order (Biswas and Enea 2019). If a transaction reads a key from one writer and must know another
+ * writer of that key, the other write came first. The model holds if these orders, together with the reads and sessions, form no cycle.
  *
- * `monotonic`: a transaction knows the writers of its earlier reads. `atomic`: it knows the writers of all its reads.
- * `causal` (in `causalOrders`): it also knows everything that these writers knew.
+ * Under `monotonic`, a transaction knows the writers of its earlier reads. Under `atomic`, it knows the writers of all its reads. Under `causal` (see
+ * `causalOrders`), it also knows everything those writers knew.
  */
 export type DirectAxiom = 'monotonic' | 'atomic';
 
 /**
- * A list of orders between two states of a key. Each entry contains the earlier state, the later state, and the transaction whose read proves their
- * order.
+ * A list of orderings between two states of a key. Each entry holds the earlier state, the later state, and the transaction whose read proves the
+ * ordering.
  */
 export class Orders {
   readonly before = new IntList();
@@ -30,15 +29,15 @@ export class Orders {
 }
 
 /**
- * Returns the orders of writes that the axiom requires. Takes linear time, unless transactions read many keys from writers of many keys: n^1.5 at
- * worst, for n operations.
+ * Returns the write orders that the axiom requires. Runs in linear time unless transactions read many keys from writers that wrote many keys; the
+ * worst case is O(n^1.5) for n operations.
  */
 export function directOrders(axiom: DirectAxiom, accesses: Accesses): Orders {
   const { readBegins, reads, writeBegins, writes, writers, keys, keyCount } = accesses;
   const orders = new Orders();
   /**
-   * The reads of the current reader by key, as linked lists. `lastRead` contains its last read of each key, or `none`. `previous` contains, for each
-   * read, the one before it of the same key.
+   * The current reader's reads, as one linked list per key. `lastRead` holds the last read of each key, or `none`, and `previous` links each read to
+   * the preceding read of the same key.
    */
   const lastRead = new Int32Array(keyCount).fill(none);
   const previous = new Int32Array(reads.length).fill(none);
@@ -52,8 +51,8 @@ export function directOrders(axiom: DirectAxiom, accesses: Accesses): Orders {
       lastRead[key] = at;
     }
     /**
-     * Adds the orders that follow if the reader knows a version of a key but read another one. With `monotonic`, it knows the version only in reads
-     * from number `since` on.
+     * Adds the orders implied when the reader knows one version of a key but read another. Under `monotonic`, the reader knows the version only from
+     * read `since` onward.
      */
     const compare = (version: number, since: number): void => {
       for (let at = lastRead[keys[version] as number] as number; at !== none; at = previous[at] as number) {
@@ -73,7 +72,7 @@ export function directOrders(axiom: DirectAxiom, accesses: Accesses): Orders {
       }
       for (let at = begin; at < end; at++) {
         const key = keys[reads[at] as number] as number;
-        // `compare` goes through all reads of a key, so it is called only once for each key.
+        // `compare` visits all reads of a key, so call it only once per key.
         if (previous[at] !== none) continue;
         const version = versionOf(accesses, first, last, key);
         if (version !== none) compare(version, since);
@@ -84,7 +83,7 @@ export function directOrders(axiom: DirectAxiom, accesses: Accesses): Orders {
   return orders;
 }
 
-/** Returns the version that a transaction wrote to a key, or `none`. The writes of the transaction are those from `first` to `last`. */
+/** Returns the version that a transaction wrote to a key, or `none`. The transaction's writes occupy the range [first, last). */
 function versionOf({ writes, keys }: Accesses, first: number, last: number, key: number): number {
   const place = smallest(first, last, (at) => (keys[writes[at] as number] as number) >= key);
   const version = place < last ? (writes[place] as number) : none;

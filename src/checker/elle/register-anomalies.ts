@@ -4,8 +4,8 @@ import type { Transactions } from './transactions.ts';
 import { none } from './versions.ts';
 
 /**
- * Reports the anomalies that concern a single read (G1a, garbage-read, G1b) or a single transaction (missed-own-write, internal, future-read and
- * lost-update). `isUnclear` tells whether several transactions may have written the same value to a key.
+ * Reports anomalies within a single read (G1a, garbage-read, G1b) or a single transaction (missed-own-write, internal, future-read, lost-update).
+ * `isUnclear` returns true for a key if several transactions may have written the same value to it.
  */
 export class RegisterScan {
   readonly #transactions: Transactions;
@@ -94,7 +94,7 @@ export class RegisterScan {
     for (const found of updates.lost) this.#lostUpdate(found);
   }
 
-  /** Reports future-read if the transaction read a value before it wrote the value itself. */
+  /** Reports future-read if the transaction read a value that it only wrote later. */
   #judgeWrite(micro: number, previous: Int32Array): void {
     const { owners, writes, operands } = this.#transactions;
     for (let before = previous[micro] as number; before !== none; before = previous[before] as number) {

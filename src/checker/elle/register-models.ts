@@ -3,8 +3,8 @@ import { scoped } from './cycle-classes.ts';
 import type { Level } from './levels.ts';
 
 /**
- * The isolation levels that decide whether a model holds, or whether an anomaly is absent. The answer is yes if the level `holdsIf` holds, and no if
- * the level `failsIf` does not hold. For most names, both are the same level.
+ * The isolation levels that decide whether a model holds or an anomaly is absent. The answer is yes if level `holdsIf` holds, and no if level
+ * `failsIf` is violated. For most models and anomalies, the two levels are the same.
  */
 export interface Question {
   readonly holdsIf: Level;
@@ -14,8 +14,7 @@ export interface Question {
 type Rule = Level['rule'];
 
 /**
- * For each model or anomaly: the rules of the levels that decide it. `known` means that no search is necessary, because the known order of versions
- * decides it.
+ * Maps each model or anomaly to the rules of the levels that decide it. `known` means that the known version order is enough and no search is needed.
  */
 const rules: Readonly<Record<string, Rule | 'known' | readonly [holdsIf: Rule, failsIf: Rule | null]>> = {
   'read-uncommitted': 'known',
@@ -59,8 +58,8 @@ const rules: Readonly<Record<string, Rule | 'known' | readonly [holdsIf: Rule, f
 const causalSessions: Level = { rule: 'causal', scope: 'process' };
 
 /**
- * The levels that decide the models and anomalies without variants by scope. Most of these names stand for weaker guarantees than the level. So the
- * level can prove that they hold, but not that they are violated.
+ * The levels that decide the models and anomalies that have no per-scope variants. Most of these are weaker guarantees than their level, so the level
+ * can prove that they hold but not that they are violated.
  */
 const ofSessions: Readonly<Record<string, Question>> = {
   causal: { holdsIf: causalSessions, failsIf: causalSessions },
@@ -74,7 +73,7 @@ const ofSessions: Readonly<Record<string, Question>> = {
   linearizable: { holdsIf: { rule: 'serial', scope: 'realtime' }, failsIf: null },
 };
 
-/** Returns the levels that decide a model or an anomaly. Returns null if no search is necessary, because the known order of versions decides it. */
+/** Returns the levels that decide a model or anomaly, or null if the known version order decides it without a search. */
 export function questionOf(name: string): Question | null {
   const known = ofSessions[name];
   if (known !== undefined) return known;
@@ -88,7 +87,7 @@ export function questionOf(name: string): Question | null {
   return { holdsIf: { rule: holdsIf, scope }, failsIf: failsIf === null ? null : { rule: failsIf, scope } };
 }
 
-/** For each level: the anomaly that is reported if the level is violated. It is the weakest that violates the level. */
+/** Maps each level to the anomaly reported when it is violated, which is the weakest anomaly that violates it. */
 const weakestAnomalies: Readonly<Record<Rule, string>> = {
   committed: 'G1c',
   cursor: 'G-cursor',

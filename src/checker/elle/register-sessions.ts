@@ -3,18 +3,18 @@ import { describeSession, isCommitted, type Report } from './analysis.ts';
 import type { Transactions } from './transactions.ts';
 import { none } from './versions.ts';
 
-/** The last read and the last write of one process on one key; `none` if there is none. */
+/** One process's last read and last write of one key. Each is `none` if there has been no such access. */
 interface Session {
   read: number;
   written: number;
-  /** For each version that the process read before it read another one: its last read of the version. */
+  /** The versions that the process has moved on from by reading a different one, each mapped to the process's last read of it. */
   readonly left: Map<number, number>;
 }
 
 /**
- * Checks session guarantees for each key (Terry et al. 1994), as far as the reads of one process prove a violation
- * whatever the order of writes: it reads a version again after it had read another one (non-monotonic-reads), or the
- * initial state after its own write (missing-your-writes).
+ * Checks per-key session guarantees (Terry et al. 1994). Reports only violations that a single process's reads prove regardless of write order:
+ * rereading a version after reading a different one (non-monotonic-reads), or reading the initial state after the process's own write
+ * (missing-your-writes).
  */
 export function reportRegisterSessions(
   transactions: Transactions,
@@ -25,7 +25,7 @@ export function reportRegisterSessions(
   const sessions = new Map<number, Session>();
   for (let transaction = 0; transaction < count; transaction++) {
     if (!isCommitted(transactions, transaction)) continue;
-    // The first access of a transaction to each key. Its later accesses to the key do not count.
+    // The transaction's first access to each key. Later accesses to the same key are ignored.
     const first = new Map<number, number>();
     const written = new Map<number, number>();
     for (let micro = begins[transaction] as number; micro < (begins[transaction + 1] as number); micro++) {
@@ -46,7 +46,7 @@ export function reportRegisterSessions(
 function takeRead(transactions: Transactions, session: Session, micro: number, report: Report): void {
   const { operands, keys, writes, versions } = transactions;
   const version = operands[micro] as number;
-  // A read of a value that nobody wrote, or only a failed transaction, is skipped here. It is reported as another anomaly.
+  // Skip a read of a value that was never written or was written only by a failed transaction. It is reported as a different anomaly.
   if (version !== none && versions.writers.at(version) === none) return;
   const { read: last, written, left } = session;
   const key = versions.keyText(keys[micro] as number);

@@ -9,11 +9,11 @@ export interface TransactionOptions {
   readonly consistencyModels?: readonly string[];
   /** Names from `anomalyNames`. */
   readonly anomalies?: readonly string[];
-  /** Limits the searches. Questions that they leave open make the verdict unknown. */
+  /** Resource limits for the searches. If a search is cut short before it has an answer, the verdict is unknown. */
   readonly budget?: Budget;
 }
 
-/** A model or anomaly that a history cannot decide completely (`name`), and the stronger model that proves it (`shownBy`). */
+/** A model or anomaly that a history cannot fully decide (`name`), and the stronger model that proves it (`shownBy`). */
 export interface PartlyDecided {
   readonly name: string;
   readonly shownBy: string;
@@ -23,28 +23,30 @@ export interface PartlyDecided {
 export interface ResolvedOptions {
   /** The requested models and anomalies. */
   readonly names: readonly string[];
-  /** The request in words. */
+  /** A human-readable description of the request. */
   readonly asked: string;
   /** Anomalies that make the history invalid. */
   readonly forbidden: ReadonlySet<string>;
-  /** The anomalies to search for: the forbidden ones, and those that rule out the stronger models of `PartlyDecided`. */
+  /** The anomalies to search for: all forbidden ones, plus any that rule out the stronger model of a `PartlyDecided` entry. */
   readonly sought: ReadonlySet<string>;
   /**
-   * The scopes in which cycles are searched, the narrowest first. The order in time includes the order within processes. So the order within
-   * processes is searched separately only if a session model or a `-process` anomaly is requested.
+   * The scopes to search for cycles, narrowest first. Real-time order subsumes process order, so process order is searched separately only if a
+   * session model or a `-process` anomaly is requested.
    */
   readonly scopes: readonly Scope[];
-  /** Whether the user requested a consistency model and not only single anomalies. A model also requires that acknowledged writes are not lost. */
+  /**
+   * Whether the user requested a consistency model rather than only individual anomalies. A model also requires that no acknowledged write is lost.
+   */
   readonly asksForModel: boolean;
-  /** Whether anomalies of sessions are checked. */
+  /** Whether to check for session anomalies. */
   readonly seeksSessions: boolean;
-  /** The requested models and anomalies that depend on anomalies of sessions. */
+  /** The requested models and anomalies that depend on session anomalies. */
   readonly ofSessions: readonly string[];
   readonly partlyDecided: readonly PartlyDecided[];
   readonly budget: Budget;
 }
 
-/** Fills in the defaults of a request, and resolves its aliases. Throws a UsageError for an unknown name. */
+/** Applies defaults to a request and resolves its aliases. Throws a UsageError for an unknown name. */
 export function resolveRequest({
   consistencyModels,
   anomalies,

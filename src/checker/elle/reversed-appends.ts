@@ -4,19 +4,18 @@ import { outcomes } from './transactions.ts';
 import { none, shownList } from './versions.ts';
 
 /**
- * Finds cyclic-versions: a transaction appended two elements to a key, and a list shows them in reverse order, or only
- * the second. Reported once for each transaction. If an element of another transaction stands between them, that is
- * also a G0.
+ * Finds cyclic-versions, in which a transaction appended two elements to a key but a read shows them in reverse order or shows only the second. It is
+ * reported once per transaction. If another transaction's element lies between the two, the anomaly is also a G0.
  */
 export function reportReversedAppends(order: ListOrder, report: Report): void {
   const { transactions, places, lists } = order;
   const { begins, writes, keys, operands, versions } = transactions;
-  /** Returns the position of a version in the longest list of its key. Appends that no read shows come after all others. */
+  /** Returns a version's position in its key's longest list. Unobserved appends come after all others. */
   const placeOf = (version: number): number => {
     const place = places[version] as number;
     return place === none ? Number.POSITIVE_INFINITY : place;
   };
-  /** For each key: the previous append of the current transaction, if its position in the list is known. */
+  /** For each key, the current transaction's previous append, if its position in the list is known. */
   const latest = new Int32Array(versions.keyCount).fill(none);
   for (let transaction = 0; transaction < transactions.count; transaction++) {
     if (transactions.outcomes[transaction] === outcomes.fail) continue;

@@ -4,15 +4,15 @@ import type { Level, Levels } from './levels.ts';
 import type { OrderDecision, SearchBudget } from './order-search.ts';
 import { questionOf, weakestAnomalyOf } from './register-models.ts';
 
-/** A violation of an isolation level: the name of the anomaly (`kind`) and the cycle that proves it. */
+/** An isolation level violation: the anomaly's name (`kind`) and the cycle that proves it. */
 export interface Violation {
   readonly kind: string;
   readonly cycle: readonly CycleEdge[];
 }
 
 /**
- * Decides all requested models and anomalies of registers. A name without a level of its own is decided by two others: it holds if a stronger level
- * holds, and fails if a weaker level fails. Otherwise it is undecided.
+ * Decides all requested models and anomalies for a register history. A model or anomaly without a level of its own is bracketed by two levels: it
+ * holds if the stronger level holds, fails if the weaker level fails, and is otherwise undecided.
  */
 export function ruleOn(
   names: readonly string[],
@@ -21,7 +21,7 @@ export function ruleOn(
   tell: (violation: Violation) => Ruling,
 ): Ruling {
   const questions = names.map(questionOf);
-  // Strict serializability is tried first. Most histories satisfy it, it is quick to prove, and it implies all other levels.
+  // Try strict serializability first: most histories satisfy it, it is quick to prove, and it implies all other levels.
   if (questions.some((question) => question !== null && needsSearch(question.holdsIf)) && levels.isStrict(budget)) {
     return { kind: 'holds', isSerial: true, dependencies: levels.dependencies };
   }
@@ -37,7 +37,7 @@ export function ruleOn(
     const isSame = failsIf?.rule === holdsIf.rule;
     const opposite = isSame || failsIf === null ? decision : levels.decide(failsIf, budget);
     if (failsIf !== null && opposite.kind === 'violated') {
-      // If the violation has no cycle of its own, the known order already contains a cycle. The search for cycles reports that one.
+      // If the violation has no cycle of its own, the known order already contains one, which the cycle search reports.
       if (opposite.cycle !== null) return tell(nameViolation(failsIf, opposite.cycle, levels, budget));
       return { kind: 'violated', anomaly: null };
     }
@@ -46,7 +46,7 @@ export function ruleOn(
   return undecided ?? { kind: 'holds', isSerial, dependencies: levels.dependencies };
 }
 
-/** Names a violation by the anomaly that rules out the most models. For this, it checks whether weaker levels are violated as well. */
+/** Names a violation after the anomaly that rules out the most models, by checking whether weaker levels are also violated. */
 function nameViolation(level: Level, cycle: readonly CycleEdge[], levels: Levels, budget: SearchBudget): Violation {
   const weaker: Level[] = [];
   if (level.rule !== 'monotonic' && level.rule !== 'cursor') weaker.push({ rule: 'atomic', scope: 'data' });
@@ -56,7 +56,8 @@ function nameViolation(level: Level, cycle: readonly CycleEdge[], levels: Levels
     if (decision.kind === 'violated' && decision.cycle !== null)
       return { kind: weakestAnomalyOf(other), cycle: decision.cycle };
   }
-  // The level of stale reads, whose anomaly is G-single. A cycle with exactly one rw edge gets this name, whatever models were requested.
+  // The level that stale reads violate; its anomaly is G-single. A cycle with exactly one rw edge is named G-single regardless of the requested
+  // models.
   const single: Level = { rule: 'parallel', scope: level.scope };
   const isSingle = cycle.filter(({ kind }) => kind === 'rw').length === 1;
   const named = isSingle && levels.decide(single, budget).kind === 'violated' ? single : level;

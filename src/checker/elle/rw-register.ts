@@ -19,13 +19,13 @@ import type { UnreadWriters } from './unread-order.ts';
 import { afterAll, replacementsOf, type VersionEdge } from './version-order.ts';
 import { none, toValue, type Value, type Versions } from './versions.ts';
 
-/** For each key: known pairs of versions, the earlier one first. */
+/** For each key, the version pairs whose order is known, earlier version first. */
 type VersionOrder = ReadonlyMap<number, readonly VersionEdge[]>;
 
 /**
- * Analyses registers to which each value is written once by key. A read names one version and says nothing about the others. So the order of a key's
- * versions is known only as far as the database states it, except that the initial state comes first. `initialValue`: the value of every key at
- * first, or an object with the value of each key. Nil always counts as initial, too.
+ * Analyses a history of registers in which each value is written only once per key. A read identifies one version and says nothing about the others.
+ * Apart from the initial state coming first, a key's version order is therefore known only to the extent that the database reports it. `initialValue`
+ * is the initial value of every key, or an object that maps each key to its initial value. Nil always counts as an initial value too.
  */
 export function analyzeRegisters(history: Iterable<Operation>, initialValue: unknown): Analysis {
   const transactions = readTransactions(history, grammarOf);
@@ -35,7 +35,7 @@ export function analyzeRegisters(history: Iterable<Operation>, initialValue: unk
   return new RegisterAnalysis(transactions, edges, mismatches, initial);
 }
 
-/** Returns the form of transactions on registers. A read is stored as the version that it found, or as `none` if it found the initial state. */
+/** Returns the grammar for register transactions. A read is encoded as the version it observed, or as `none` for the initial state. */
 function grammarOf(versions: Versions): Grammar {
   return {
     write: 'w',
@@ -43,7 +43,7 @@ function grammarOf(versions: Versions): Grammar {
   };
 }
 
-/** For each key: its initial value. Nil always counts as initial, too. Empty if no initial values were given. */
+/** Returns each key's initial value, or an empty array if no initial values were given. Nil always counts as an initial value too. */
 function initialValues(initial: unknown, { keyValues }: Versions): readonly (Value | undefined)[] {
   if (initial === undefined || initial === null) return [];
   return keyValues.map((key) => {
@@ -52,7 +52,7 @@ function initialValues(initial: unknown, { keyValues }: Versions): readonly (Val
   });
 }
 
-/** Changes reads of a key's initial value into reads of its initial state, unless a transaction also wrote that value. */
+/** Rewrites reads of a key's initial value as reads of its initial state, unless a transaction also wrote that value. */
 function takeForInitial({ operands, writes, versions }: Transactions, initial: readonly (Value | undefined)[]): void {
   for (let micro = 0; micro < operands.length; micro++) {
     const version = operands[micro] as number;
@@ -63,8 +63,8 @@ function takeForInitial({ operands, writes, versions }: Transactions, initial: r
 }
 
 /**
- * The maximum number of steps in a search for an order of transactions. `quickSteps`: for each read and write, in a quick search. `mostSteps`: in
- * total, in a full search (about 20 s).
+ * Step limits for the transaction order search. A quick search gets `quickSteps` per read or write. A full search gets `mostSteps` in total (about 20
+ * s).
  */
 const quickSteps = 50;
 const mostSteps = 5e8;
@@ -75,14 +75,14 @@ class RegisterAnalysis implements Analysis {
   readonly #order: VersionOrder;
   readonly #mismatches: readonly Mismatch[];
   readonly #intermediate: Uint8Array;
-  /** For each key whose initial value was also written by a transaction: the version with that value. */
+  /** For each key whose initial value was also written by a transaction, the version with that value. */
   readonly #rewritten: ReadonlyMap<number, number>;
-  /** For each key: 1 if several transactions may have written the same value to it, so that its reads prove nothing. */
+  /** For each key, 1 if several transactions may have written the same value to it, in which case its reads prove nothing. */
   readonly #unclear: Uint8Array;
   #levels: Levels | null = null;
-  /** For each key: the order of versions, on the assumption that a write replaces the version that its transaction had read. */
+  /** Each key's version order, assuming that a write replaces the version that its transaction read. */
   #replacements: VersionOrder | null = null;
-  /** The cycle for which `reason` currently explains the edges. */
+  /** The cycle whose edges `reason` is currently explaining. */
   #cycle: readonly CycleEdge[] = [];
 
   constructor(
@@ -127,8 +127,8 @@ class RegisterAnalysis implements Analysis {
   }
 
   /**
-   * A version is lost if every version that the reads found is older. This is known if a read found the initial state, or if a transaction read the
-   * found version and then wrote the next.
+   * A version is lost if every version that the reads observed is older. An observed version is known to be older if it is the initial state, or if a
+   * transaction read it and then wrote the next version.
    */
   keptBy(key: number, reads: readonly number[]): ((version: number) => boolean) | null {
     if (this.#isUnclear(key)) return null;
@@ -148,7 +148,7 @@ class RegisterAnalysis implements Analysis {
   addDependencies(graph: GraphBuilder): void {
     const { owners, writes, operands, keys, versions } = this.transactions;
     const readers = new Map<number, Set<number>>();
-    /** Returns the number of a version. For `none`, returns the number of the key's initial state. Initial states are numbered after all versions. */
+    /** Returns a version's state number. `none` maps to the key's initial state. Initial states are numbered after all versions. */
     const slotOf = (version: number, key: number): number => (version === none ? versions.count + key : version);
     for (let micro = 0; micro < owners.length; micro++) {
       if (writes[micro] === 1) continue;
@@ -156,7 +156,7 @@ class RegisterAnalysis implements Analysis {
       const writer = version === none ? none : this.#installerOf(version);
       if (this.#isUnclear(key) || writer === reader) continue;
       if (writer !== none) graph.add(writer, reader, kinds.wr);
-      // Only reads that an rw edge can leave are collected: reads of the initial state, and reads of keys whose versions have a known order.
+      // Collect only reads that can be the source of an rw edge: reads of the initial state, and reads of keys with a known version order.
       if (version !== none && !this.#order.has(key)) continue;
       const slot = slotOf(version, key);
       addToSet(readers, slot, reader);
@@ -174,8 +174,8 @@ class RegisterAnalysis implements Analysis {
   }
 
   /**
-   * Decides the requested models by a search for an order of the transactions. Keys to which several transactions may have written the same value
-   * are left out.
+   * Decides the requested models by searching for a transaction order. A key is excluded if several transactions may have written the same value to
+   * it.
    */
   rule({ names, budget }: ResolvedOptions, quickly: boolean): Ruling {
     this.#levels ??= new Levels(
@@ -236,10 +236,7 @@ class RegisterAnalysis implements Analysis {
     return { versionOrderEdges: edges };
   }
 
-  /**
-   * Returns for each version the versions that are known to come directly after it. Versions without a known predecessor come after the initial
-   * state.
-   */
+  /** Maps each version to its known direct successors. Versions with no known predecessor follow the initial state. */
   #successorsOf(key: number): Map<number, number[]> {
     const edges = this.#order.get(key) ?? [];
     const successors = new Map<number, number[]>();
@@ -255,7 +252,7 @@ class RegisterAnalysis implements Analysis {
     return successors;
   }
 
-  /** Returns the transaction whose final write of the key made this version, or `none`. */
+  /** Returns the transaction that installed this version with its final write to the key, or `none`. */
   #installerOf(version: number): number {
     const micro = this.transactions.versions.writers.at(version);
     return micro === none || this.#intermediate[micro] === 1 ? none : writerOf(this.transactions, version);
@@ -294,7 +291,7 @@ class RegisterAnalysis implements Analysis {
     return `${first} ${did} ${name} = ${this.transactions.versions.words(version).value}, which comes before the ${value} that ${second} wrote, as ${this.#reasonOf(edge)}`;
   }
 
-  /** Explains in a clause why one version comes before another. */
+  /** Returns a clause that explains why one version precedes another. */
   #reasonOf({ from, to, stated }: VersionEdge): string {
     const [earlier, later] = [from, to].map((version) => this.transactions.versions.words(version).value);
     return `the database gave ${earlier} the version ${stated?.[0]} and ${later} the version ${stated?.[1]}`;

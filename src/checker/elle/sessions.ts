@@ -3,20 +3,20 @@ import { describeSession, isCommitted, type Report } from './analysis.ts';
 import { isAmbiguous, isOnTrunk, type ListOrder } from './list-order.ts';
 import { none, shownList } from './versions.ts';
 
-/** The longest list that one process has read from one key so far, and the last element that it has appended to the key. */
+/** One process's view of one key: the longest list it has read so far, and the last element it has appended. */
 interface Session {
   read: number;
-  /** The length of the last list that the process read. */
+  /** The length of the longest list that the process has read. */
   length: number;
   append: number;
-  /** The position of the last element that the process appended; Infinity if no read shows the element. */
+  /** The position of the last element that the process appended, or Infinity if no read observed that element. */
   place: number;
 }
 
 /**
- * Checks session guarantees for each key (Terry et al. 1994, Bailis et al. 2014). Each process must see versions in
- * order (non-monotonic-reads) and see its own appends (missing-your-writes). Its appends must come after its earlier
- * ones (non-monotonic-writes) and after what it had read (missing-read-write-dependency).
+ * Checks per-key session guarantees (Terry et al. 1994, Bailis et al. 2014). Each process must see versions in order (non-monotonic-reads) and must
+ * see its own appends (missing-your-writes). Each of its appends must follow its earlier appends (non-monotonic-writes) and everything it has read
+ * (missing-read-write-dependency).
  */
 export function reportSessionAnomalies(order: ListOrder, report: Report): void {
   const { transactions, lists, shared, places } = order;
@@ -34,7 +34,7 @@ export function reportSessionAnomalies(order: ListOrder, report: Report): void {
       const session = entryOf(sessions, name, () => ({ read: none, length: 0, append: none, place: none }));
       if (writes[micro] === 1) {
         const place = places[operand] as number;
-        // An element can be read and still have no known position, if reads contradict each other. Such an append is skipped.
+        // If reads contradict each other, an element may have been observed yet have no known position. Skip such appends.
         if (place === none && lists.isSeen(operand)) continue;
         const at = place === none ? Number.POSITIVE_INFINITY : place;
         own.add(key);
@@ -52,13 +52,13 @@ export function reportSessionAnomalies(order: ListOrder, report: Report): void {
         });
       }
     }
-    // The reads and writes of a transaction are added to the session only at its end, because the session guarantees do not restrict the order
-    // within a transaction.
+    // Apply the transaction's reads and writes to the session only at the end, because session guarantees do not constrain the order within a
+    // transaction.
     for (const take of seen) take();
   }
 }
 
-/** Reports that two micro-operations of one process violate a session guarantee: the second one does not come after the first. */
+/** Reports that two micro-operations by the same process violate a session guarantee, because the second is not ordered after the first. */
 function tell(order: ListOrder, report: Report, kind: string, first: number, second: number): void {
   const { transactions, lists } = order;
   const { keys, operands, writes, versions } = transactions;

@@ -6,25 +6,25 @@ import type { Transactions } from './transactions.ts';
 import type { VersionEdge } from './version-order.ts';
 import { none } from './versions.ts';
 
-/** A version that the database stated for a value which a micro-operation read or wrote. */
+/** The version that the database reported for a value read or written by a micro-operation. */
 interface Statement {
   readonly micro: number;
   readonly stated: StatedVersion;
 }
 
-/** Two contradicting statements of the database about a key: two versions for the same value, or the same version for two values. */
+/** Two contradictory statements by the database about a key: two versions for the same value, or the same version for two values. */
 export interface Mismatch {
   readonly first: Statement;
   readonly second: Statement;
 }
 
 export interface StatedOrder {
-  /** For each key: an edge from each stated version to the next. */
+  /** For each key, an edge from each reported version to the next. */
   readonly edges: ReadonlyMap<number, readonly VersionEdge[]>;
   readonly mismatches: readonly Mismatch[];
 }
 
-/** The order of versions that the database stated. */
+/** Returns the version order reported by the database. */
 export function statedOrder(transactions: Transactions): StatedOrder {
   const { operands, owners, versions } = transactions;
   const mismatches: Mismatch[] = [];
@@ -64,8 +64,8 @@ export function statedOrder(transactions: Transactions): StatedOrder {
 }
 
 /**
- * Returns all versions that the database stated, those of writes first. A version that was stated for a whole transaction belongs to its last write
- * of each key.
+ * Returns all versions reported by the database, writes first. A version reported for a whole transaction applies to the transaction's last write to
+ * each key.
  */
 function statementsOf({ stated, begins, writes, keys, operands }: Transactions): Statement[] {
   const statements: Statement[] = [];
@@ -85,7 +85,7 @@ function statementsOf({ stated, begins, writes, keys, operands }: Transactions):
   return statements;
 }
 
-/** Describes two contradicting statements. */
+/** Describes two contradictory statements. */
 export function describeMismatch(transactions: Transactions, { first, second }: Mismatch): Omit<Anomaly, 'kind'> {
   const { owners, keys, operands, writes, versions } = transactions;
   const said = ({ micro, stated }: Statement): string => {

@@ -1,4 +1,4 @@
-/** A version that the database gave to a write: a revision, or a timestamp that may have a fraction. */
+/** A version that the database assigned to a write: either a revision or a timestamp, which may have a fractional part. */
 export interface StatedVersion {
   readonly text: string;
   readonly whole: bigint;
@@ -6,8 +6,8 @@ export interface StatedVersion {
 }
 
 /**
- * Parses a version that the database stated. Returns null unless it is a number that is not negative. Versions with many digits can be given as
- * text, because a JavaScript number would lose digits.
+ * Parses a version reported by the database. Returns null unless it is a non-negative number. Long versions can be passed as strings, because a
+ * JavaScript number would lose precision.
  */
 export function toStatedVersion(raw: unknown): StatedVersion | null {
   if (typeof raw === 'object') return null;

@@ -5,8 +5,8 @@ import { outcomes, type Transactions } from './transactions.ts';
 import { none } from './versions.ts';
 
 /**
- * Adds a realtime edge from each committed transaction to each one that was invoked after it had completed. A
- * transaction without an invocation may have begun at any time, and one of unknown outcome never ends.
+ * Adds a realtime edge from each committed transaction to every transaction invoked after it completed. A transaction without an invocation may have
+ * begun at any time, and a transaction with an unknown outcome never ends.
  */
 export function addRealtimeOrder(transactions: Transactions, graph: GraphBuilder): void {
   const line = new TimeLine(graph, kinds.realtime);
@@ -17,9 +17,7 @@ export function addRealtimeOrder(transactions: Transactions, graph: GraphBuilder
   if (transactions.recorded.length > 0) addOrderByClock(transactions, graph);
 }
 
-/**
- * Adds the order in which events were recorded, separately for each node and each process. This is needed if the clocks of the machines may differ.
- */
+/** Adds the recorded event order separately for each node and each process. This is needed when the machines' clocks may disagree. */
 function addOrderByClock(transactions: Transactions, graph: GraphBuilder): void {
   const lines = new Map<string, TimeLine>();
   forEachEvent(transactions, recordedOrder(transactions), (transaction, isBegin, place) => {
@@ -32,14 +30,14 @@ function addOrderByClock(transactions: Transactions, graph: GraphBuilder): void 
   });
 }
 
-/** Returns the positions of events in the order in which they were recorded. Returns null if the history already has that order. */
+/** Returns the event positions in recording order, or null if the history is already in that order. */
 export function recordedOrder({ atPlace, recorded }: Transactions): readonly number[] | null {
   if (recorded.length === 0) return null;
   const placeOf = (place: number): number => recorded[place]?.place ?? place;
   return [...atPlace.keys()].sort((a, b) => placeOf(a) - placeOf(b));
 }
 
-/** Adds a process edge from each committed transaction to each one that the same process began after it. */
+/** Adds a process edge from each committed transaction to every later transaction of the same process. */
 export function addProcessOrder(transactions: Transactions, graph: GraphBuilder): void {
   const lines = transactions.processNames.map(() => new TimeLine(graph, kinds.process));
   forEachEvent(transactions, recordedOrder(transactions), (transaction, isBegin) => {
@@ -51,8 +49,8 @@ export function addProcessOrder(transactions: Transactions, graph: GraphBuilder)
 }
 
 /**
- * Adds edges for an order in time. Their number is linear, because helper nodes stand for moments. A completed transaction leads to the moment of
- * its completion. Each moment leads to the next one, and to the transactions that begin then.
+ * Adds the edges for a time order. Helper nodes represent points in time, which keeps the edge count linear. A completed transaction has an edge to
+ * its completion time. Each point in time has edges to the next one and to the transactions that begin at that point.
  */
 class TimeLine {
   readonly #graph: GraphBuilder;
@@ -83,8 +81,8 @@ class TimeLine {
 }
 
 /**
- * Calls `take` for the invocation of each transaction that may have happened, and for the completion of each committed one. `order`: the positions
- * of these events in the history, in the order in which to take them; null for the order of the history.
+ * Calls `take` for the invocation of each transaction that may have taken effect, and for the completion of each committed transaction. `order` lists
+ * the history positions in the order to visit them, or is null to use history order.
  */
 function forEachEvent(
   transactions: Transactions,

@@ -5,69 +5,66 @@ import { textOf } from '../linearizability/values.ts';
 import { type StatedVersion, toStatedVersion } from './stated.ts';
 import { none, toValue, Versions } from './versions.ts';
 
-/** The outcomes of a transaction. `info`: it may have taken effect, and certainly did if another transaction read its writes. */
+/** Transaction outcomes. An `info` transaction may have taken effect, and definitely did if another transaction read its writes. */
 export const outcomes = { ok: 0, info: 1, fail: 2 } as const;
 
 /**
- * A history of transactions as columns of integers. Transactions that did not complete with `ok` have only their writes
- * here, because the results of their reads are unknown.
+ * A transaction history stored as integer columns. For transactions that did not complete with `ok`, only the writes are stored, because their read
+ * results are unknown.
  */
 export interface Transactions {
   readonly count: number;
   readonly outcomes: Int32Array;
-  /**
-   * For each transaction: the places of its invocation and completion in the history. `none` if missing, and for the completion of a transaction of
-   * unknown outcome.
-   */
+  /** For each transaction, the positions of its invocation and completion in the history, or `none` if missing. */
   readonly invocations: Int32Array;
   readonly completions: Int32Array;
-  /** For each transaction: its process, as an index into `processNames`. */
+  /** For each transaction, its process as an index into `processNames`. */
   readonly processes: Int32Array;
   readonly processNames: readonly Operation['process'][];
-  /** For each place in the history: the index of the operation. */
+  /** For each position in the history, the operation's index. */
   readonly indices: Int32Array;
-  /** For each place in the history: the transaction that was invoked or completed there, or none. */
+  /** For each position in the history, the transaction invoked or completed there, or `none`. */
   readonly atPlace: Int32Array;
-  /** For each place in the history: the time in nanoseconds, or NaN. */
+  /** For each position in the history, the time in nanoseconds, or NaN. */
   readonly times: readonly number[];
-  /** For each place in the history: the place in the recorded order. Empty unless clocks may differ. */
+  /** For each position in the history, the corresponding position in recording order. Empty unless clocks may disagree. */
   readonly recorded: readonly RecordedPlace[];
   /**
-   * The position in the history where the system had recovered from all faults, or else of the first operation that is marked as final; `none` if
+   * The position in the history at which the system had recovered from all faults. Falls back to the first operation marked as final, or `none` if
    * there is neither.
    */
   readonly end: number;
-  /** The micro-operations of transaction `t` have the numbers `begins[t]` to `begins[t + 1] - 1`. */
+  /** The micro-operations of transaction `t` are numbered `begins[t]` through `begins[t + 1] - 1`. */
   readonly begins: Int32Array;
-  /** `owners` contains the transaction of each micro-operation, `writes` contains 1 if it is a write, and `keys` contains its key. */
+  /** For each micro-operation, `owners` holds its transaction, `writes` holds 1 if it is a write, and `keys` holds its key. */
   readonly owners: Int32Array;
   readonly writes: Int32Array;
   readonly keys: Int32Array;
-  /** For each micro-operation: the version that it wrote, or the result of a read as encoded by the `Grammar`. */
+  /** For each micro-operation, the version it wrote, or its read result as encoded by the `Grammar`. */
   readonly operands: Int32Array;
   readonly versions: Versions;
   readonly stated: Stated;
 }
 
-/** The versions that the database stated for its writes and reads. */
+/** The versions that the database reported for writes and reads. */
 export interface Stated {
   readonly byMicro: ReadonlyMap<number, StatedVersion>;
   readonly byTransaction: ReadonlyMap<number, StatedVersion>;
 }
 
-/** The form of the micro-operations in a workload: the name of writes, and the function that encodes the results of reads. */
+/** The format of a workload's micro-operations: the name used for writes, and a function that encodes read results. */
 export interface Grammar {
   readonly write: 'append' | 'w';
-  /** Encodes the result of a read. Throws a BadValue if no read can have this result. */
+  /** Encodes a read result. Throws a BadValue if no read could return this result. */
   operandOf(key: number, read: unknown): number;
 }
 
-/** A value that a read cannot have returned. */
+/** Thrown for a value that no read could have returned. */
 export class BadValue extends Error {}
 
 /**
- * Reads a history one operation at a time, without keeping it. Throws a UsageError `bad-history` for operations that
- * are not transactions of this kind.
+ * Reads a history one operation at a time, without retaining it. Throws a UsageError with code `bad-history` for any operation that is not a
+ * transaction in the given grammar.
  */
 export function readTransactions(
   history: Iterable<Operation>,
@@ -81,9 +78,7 @@ export function readTransactions(
 class Reader {
   readonly #versions = new Versions();
   readonly #grammar: Grammar;
-  /**
-   * For each process: its invocations without a completion so far. A client of this project has at most one, but other histories can have several.
-   */
+  /** Each process's pending invocations. This project's clients have at most one at a time, but other histories may have several. */
   readonly #underWay = new Map<Operation['process'], Begun[]>();
   readonly #processIds = new Map<Operation['process'], number>();
   readonly #indices: IntList;
@@ -102,7 +97,7 @@ class Reader {
   readonly #operands: IntList;
   readonly #stated = { byMicro: new Map<number, StatedVersion>(), byTransaction: new Map<number, StatedVersion>() };
 
-  /** `length`: the number of operations in the history, or 0 if unknown. With this number, the columns get their full size at once. */
+  /** `length` is the number of operations in the history, or 0 if unknown. It is used to preallocate the columns. */
   constructor(grammarOf: (versions: Versions) => Grammar, length: number) {
     this.#grammar = grammarOf(this.#versions);
     [this.#indices, this.#atPlace] = [new IntList(length), new IntList(length)];
@@ -132,9 +127,9 @@ class Reader {
     const open = this.#underWay.get(process) ?? [];
     const same = open.length < 2 ? 0 : open.findIndex((each) => isSameTransaction(each.operation, operation));
     const [begun] = open.splice(Math.max(0, same), 1);
-    // An `info` without an invocation and without micro-operations is a note, as Jepsen writes them. It is not a transaction.
+    // An `info` with no invocation and no micro-operations is a Jepsen-style note, not a transaction.
     if (type === 'info' && begun === undefined && !Array.isArray(operation.value)) return;
-    // Whether the completion contains the micro-operations. A `fail` or `info` may leave them out; then those of the invocation are used.
+    // Whether the completion contains the micro-operations. A `fail` or `info` may omit them, in which case they are taken from the invocation.
     const isSaid = type === 'ok' || Array.isArray(operation.value) || begun === undefined;
     this.#take(outcomes[type], begun?.place ?? none, place, isSaid ? operation : begun.operation);
   }
@@ -167,7 +162,7 @@ class Reader {
     };
   }
 
-  /** Adds a transaction. `operation`: its invocation or completion, whichever contains the micro-operations. */
+  /** Adds a transaction. `operation` is its invocation or completion, whichever contains the micro-operations. */
   #take(outcome: number, invoked: number, completed: number, operation: Operation): void {
     const transaction = this.#outcomes.length;
     this.#outcomes.push(outcome);
@@ -249,7 +244,7 @@ class Reader {
   }
 }
 
-/** Returns for each micro-operation: 1 if it is a write and the same transaction writes the key again later. */
+/** Returns a flag for each micro-operation: 1 if it is a write that the same transaction follows with another write to the same key. */
 export function intermediateWrites({ owners, writes, keys, versions }: Transactions): Uint8Array {
   const intermediate = new Uint8Array(owners.length);
   const writtenBy = new Int32Array(versions.keyCount).fill(none);
@@ -267,7 +262,7 @@ interface Begun {
   readonly operation: Operation;
 }
 
-/** Whether two operations have the same micro-operations, apart from the results of reads. */
+/** Whether two operations have the same micro-operations, ignoring read results. */
 function isSameTransaction({ value: asked }: Operation, { value }: Operation): boolean {
   if (!Array.isArray(asked) || !Array.isArray(value) || asked.length !== value.length) return false;
   return asked.every((micro: readonly unknown[], at) => {

@@ -7,8 +7,8 @@ import type { UnreadOrder } from './unread-order.ts';
 import { none } from './versions.ts';
 
 /**
- * An operation on a key. `place`: the place of a write in the list (`afterAllRead` if no read shows it), or the number
- * of elements that a read shows.
+ * An operation on a key. For a write, `place` is its position in the list (`afterAllRead` if no read observed it). For a read, `place` is the number
+ * of elements returned.
  */
 interface KeyOperation {
   readonly node: number;
@@ -16,7 +16,7 @@ interface KeyOperation {
   readonly place: number;
 }
 
-/** The position of appends that no read shows. It is greater than any position in a list. */
+/** The position assigned to unobserved appends. It is greater than any real list position. */
 const afterAllRead = 0x1_0000_0000;
 
 interface KeyOperations {
@@ -25,14 +25,13 @@ interface KeyOperations {
 }
 
 /**
- * Unfolds a component (after Adya 1999, section 4.2): each operation on a list becomes a node besides its transaction.
- * So a search can tell which operation saw or missed a write, which matters for weak isolation levels.
+ * Unfolds a component (following Adya 1999, section 4.2): each list operation becomes a node alongside its transaction. This lets a search determine
+ * which operation saw or missed a write, which matters for weak isolation levels.
  *
- * Dependencies lead from a transaction to an operation: `wr` from each transaction whose append a read shows, and `ww`
- * from each that had appended to the key before. An `rw` edge leads from a read to each transaction whose append it
- * lacks. Within a transaction, `via` edges lead from an operation to the next, `back` edges to the previous, and
- * `onward` edges to the transaction itself, from which its dependants follow. `unread`: the assumed order of appends
- * that no read shows, if any.
+ * Dependencies point from a transaction to an operation. A `wr` edge comes from each transaction whose append a read observed, and a `ww` edge from
+ * each transaction that appended to the key earlier. An `rw` edge points from a read to each transaction whose append it missed. Within a
+ * transaction, `via` edges point to the next operation and `back` edges to the previous one. `onward` edges point to the transaction itself, and from
+ * there to its dependants. `unread` is the assumed order of unobserved appends, if any.
  */
 export function unfold(order: ListOrder, subgraph: Subgraph, unread: UnreadOrder | null): Subgraph {
   const graph = new GraphBuilder(subgraph.nodes.length, 8 * subgraph.nodes.length);
@@ -64,7 +63,7 @@ export function unfold(order: ListOrder, subgraph: Subgraph, unread: UnreadOrder
   return { graph: graph.build(), transactions: subgraph.transactions, nodes: Int32Array.from(nodes) };
 }
 
-/** Yields the operations of a transaction on keys whose writes have a known order. */
+/** Yields a transaction's operations on keys with a known write order. */
 function* operationsOf(
   { transactions, lists, shared, places }: ListOrder,
   transaction: number,
@@ -80,7 +79,7 @@ function* operationsOf(
       }
     } else if (writerOf(transactions, operand) === transaction) {
       const place = places[operand] as number;
-      // An element can be read and still have no known position, if reads contradict each other. Such an append is skipped.
+      // If reads contradict each other, an element may have been observed yet have no known position. Skip such appends.
       if (place !== none) yield { key, isWrite: true, place };
       else if (!lists.isSeen(operand)) {
         const rank = unread?.get(key)?.indexOf(transaction) ?? none;
@@ -91,9 +90,8 @@ function* operationsOf(
 }
 
 /**
- * Adds the dependencies through one key. Three chains of helper nodes along its writes keep the number of edges linear:
- * a read that shows or misses a write also shows all earlier ones or misses all later ones, and a write overwrites all
- * earlier ones.
+ * Adds the dependencies for one key. Three chains of helper nodes along the key's writes keep the edge count linear. This works because a read that
+ * observes a write also observes all earlier ones, a read that misses a write also misses all later ones, and a write overwrites all earlier ones.
  */
 function addKey(graph: GraphBuilder, { writes, reads }: KeyOperations, addNode: () => number): void {
   writes.sort((a, b) => a.place - b.place);
@@ -112,7 +110,7 @@ function addKey(graph: GraphBuilder, { writes, reads }: KeyOperations, addNode: 
     graph.add(before.overwritten, after.overwritten, kinds.via);
     graph.add(before.missed, after.missed, kinds.via);
   }
-  /** Returns the last write before this position by another transaction. */
+  /** Returns the helper nodes for the last write by another transaction before this position. */
   const lastBefore = (place: number, transaction: number) => {
     let at = countBefore(writes, place) - 1;
     while (writes[at]?.transaction === transaction) at--;
@@ -136,8 +134,8 @@ function countBefore(writes: readonly KeyOperation[], place: number): number {
 }
 
 /**
- * Adds the edges for the order in time or within processes. Each edge leads to the first operation of the later transaction, and so applies to all
- * of its operations.
+ * Adds the real-time and process order edges. Each edge points to the later transaction's first operation, and therefore applies to all its
+ * operations.
  */
 function addTimes(graph: GraphBuilder, { graph: folded, transactions }: Subgraph, firstOperations: Int32Array): void {
   forEachEdge(folded, (from, to, kind) => {

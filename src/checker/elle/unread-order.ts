@@ -1,35 +1,32 @@
 import { kinds, type Subgraph, withEdges } from './graph.ts';
 
-/** For each key: the assumed order of transactions whose writes no read shows. */
+/** For each key, the assumed order of the transactions whose writes no read observed. */
 export type UnreadOrder = ReadonlyMap<number, readonly number[]>;
 
-/** Transactions of one component that wrote the same key in an unknown order. */
+/** Transactions in one component that wrote the same key in an unknown order. */
 export interface UnreadWriters {
   readonly key: number;
   readonly writers: readonly number[];
-  /**
-   * The transaction that had read the latest version of the key before it wrote the key, or `none`. If lost updates are forbidden, its write comes
-   * first.
-   */
+  /** The transaction that read the key's latest version before writing the key, or `none`. If lost updates are forbidden, its write comes first. */
   readonly updater: number;
 }
 
 export interface OrderTrial<Fault> {
   readonly outcome: 'possible' | 'impossible' | 'undecided';
-  /** The faults that were found with the first order. */
+  /** The violations found with the first order tried. */
   readonly first: readonly Fault[];
 }
 
 /**
- * Limits of the search for an order. `mostEdges`: the maximum number of edges to visit, in all orders together. `fewestOrders`: the number of orders
- * that are tried even if they exceed this maximum.
+ * Limits for the order search. `mostEdges` caps the total number of edges visited across all orders. `fewestOrders` is the number of orders to try
+ * even if that exceeds the cap.
  */
 const mostEdges = 2e7;
 const fewestOrders = 2;
 
 /**
- * Tries all orders of the writes that no read shows, until one has no faults. Begins with the order in which the transactions completed, which is
- * mostly the right one.
+ * Tries every order of the unobserved writes until one produces no violations. Starts with the order in which the transactions completed, which is
+ * usually the right one.
  */
 export function tryOrders<Fault>(
   subgraph: Subgraph,

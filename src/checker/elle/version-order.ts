@@ -4,19 +4,19 @@ import { type Edge, edgeOf, graphOf, kinds, shortestPath } from './graph.ts';
 import { outcomes, type Transactions } from './transactions.ts';
 import { none } from './versions.ts';
 
-/** An edge from one version of a key to a later version. `none` stands for the initial state. */
+/** An edge from one version of a key to a later version. `none` represents the initial state. */
 export interface VersionEdge {
   readonly from: number;
   readonly to: number;
   /** The transactions that read or wrote the two versions. */
   readonly by: readonly [number, number];
-  /** The names that the database gave to the two versions. */
+  /** The identifiers that the database assigned to the two versions. */
   readonly stated?: readonly [string, string];
 }
 
 /**
- * Returns the known order of each key's versions, as edges. They come from the database's statements, and from transactions that read one version
- * and then wrote the next. Edges of the second kind are left out for a key if they would close a cycle.
+ * Returns each key's known version order as a list of edges. Edges come from versions reported by the database, and from transactions that read one
+ * version and then wrote the next. The second kind is omitted for a key if it would create a cycle.
  */
 export function replacementsOf(
   transactions: Transactions,
@@ -31,7 +31,7 @@ export function replacementsOf(
 }
 
 /**
- * Returns for each key an edge for every transaction that read the key before it wrote the key: from the version that it read to the version that it
+ * Returns each key's update edges. Every transaction that read a key before writing it contributes an edge from the version it read to the version it
  * wrote.
  */
 function updatesOf({ outcomes: all, begins, writes, keys, operands }: Transactions): Map<number, VersionEdge[]> {
@@ -53,10 +53,7 @@ function updatesOf({ outcomes: all, begins, writes, keys, operands }: Transactio
   return edges;
 }
 
-/**
- * Returns a function that tells whether a version comes after every version in `found`, according to these edges. All versions come after the
- * initial one.
- */
+/** Returns a predicate that checks whether a version follows every version in `found`, according to `edges`. All versions follow the initial one. */
 export function afterAll<Version>(
   found: ReadonlySet<Version>,
   initial: Version,
@@ -76,8 +73,7 @@ export function afterAll<Version>(
 }
 
 /**
- * Returns the cycles that the edges form, one for each group of versions that they connect in a circle. An edge to the initial version is a cycle by
- * itself.
+ * Returns the cycles formed by the edges, one per strongly connected group of versions. An edge into the initial version counts as a cycle by itself.
  */
 export function circlesOf<Step extends { readonly from: unknown; readonly to: unknown }>(
   edges: readonly Step[],

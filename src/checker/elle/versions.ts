@@ -1,31 +1,30 @@
 import { IntList } from '../int-list.ts';
 import { cutInTheMiddle, otherKindOf, textOf } from '../linearizability/values.ts';
 
-/** Stands for a missing version, micro-operation, transaction or place. */
+/** A sentinel for a missing version, micro-operation, transaction or position. */
 export const none = -1;
 
 /**
- * Numbers the keys and the versions of each key: elements of lists or values of registers. Numbers start at 0 in the
- * order of appearance. A value is written to a key only once, so it identifies its version.
+ * Assigns numbers to keys and their versions (list elements or register values). Numbers are zero-based and assigned in order of appearance. Each
+ * value is written to a key only once, so a value identifies its version.
  */
 export class Versions {
   readonly #keyIds = new Map<Value, number>();
-  /** For each key: the version with each value. */
+  /** For each key, a map from value to version. */
   readonly #versionIds: Map<Value, number>[] = [];
   readonly keyValues: Value[] = [];
-  /** For each version: its value. */
+  /** Each version's value. */
   readonly values: Value[] = [];
   readonly keys = new IntList();
-  /** For each version: the micro-operation that wrote it, or none. Those of failed transactions do not count. */
+  /** For each version, the micro-operation that wrote it, or `none`. Writes by failed transactions are excluded. */
   readonly writers = new IntList();
-  /** For each version: the micro-operation of a failed transaction that wrote it, or none. */
+  /** For each version, the micro-operation that wrote it in a failed transaction, or `none`. */
   readonly failedWriters = new IntList();
   /**
-   * For each version that several transactions may have written: the write of the second one. Reads of such a version do not show which write they
-   * saw.
+   * Maps each version that several transactions may have written to its second write. A read of such a version does not reveal which write it saw.
    */
   readonly rivals = new Map<number, number>();
-  /** Keys that have a version in `rivals`, each with the first such version. */
+  /** Maps each key that has a version in `rivals` to the first such version. */
   readonly ambiguous = new Map<number, number>();
 
   keyOf(raw: unknown): number {
@@ -48,7 +47,7 @@ export class Versions {
     return this.values.length;
   }
 
-  /** Returns the version with this value, and creates it if it is new. */
+  /** Returns the version with this value, creating it if needed. */
   idOf(key: number, value: Value): number {
     const ids = this.#versionIds[key] as Map<Value, number>;
     let id = ids.get(value);
@@ -68,7 +67,10 @@ export class Versions {
     return [...(this.#versionIds[key]?.values() ?? [])];
   }
 
-  /** Records a write of a version. If a failed transaction and another one wrote the same value, the version belongs to the other one. */
+  /**
+   * Records a write of a version. If both a failed and a non-failed transaction wrote the same value, the version is attributed to the non-failed
+   * one.
+   */
   written(version: number, microOperation: number, failed: boolean): void {
     if (failed) {
       this.failedWriters.set(version, microOperation);
@@ -81,22 +83,22 @@ export class Versions {
     }
   }
 
-  /** The text of a key for a sentence. */
+  /** Formats a key for use in a sentence. */
   keyText(key: number): string {
     return elementText(this.keyValues[key] ?? '');
   }
 
-  /** The text of a version's value for a sentence. */
+  /** Formats a version's value for use in a sentence. */
   text(version: number): string {
     return elementText(this.values[version] ?? '');
   }
 
-  /** The texts of a version's key and value for a sentence. */
+  /** Formats a version's key and value for use in a sentence. */
   words(version: number): { readonly key: string; readonly value: string } {
     return { key: this.keyText(this.keys.at(version)), value: this.text(version) };
   }
 
-  /** Suggests in a clause where a value may come from that nobody wrote. `options`: the name of the command-line option for initial values. */
+  /** Returns a clause that suggests where a never-written value may have come from. `options` names the command-line options for initial values. */
   originInWords(version: number, options: string): string {
     const other = otherKindOf(this.values[version]);
     const isThere = other !== undefined && this.#versionIds[this.keys.at(version)]?.has(other);
@@ -109,16 +111,16 @@ export class Versions {
     return this.writers.at(version) === none && this.failedWriters.at(version) !== none;
   }
 
-  /** Whether nobody wrote the version. */
+  /** Whether the version was never written by any transaction. */
   isGarbage(version: number): boolean {
     return this.writers.at(version) === none && this.failedWriters.at(version) === none;
   }
 }
 
-/** A key or value that a Map can compare. Values of other types are represented by their texts. */
+/** A key or value that can be used as a Map key. Values of other types are represented as strings. */
 export type Value = string | number | bigint | boolean;
 
-/** Prefix of texts that represent values of other types, so that they differ from all strings in the history. */
+/** Prefixes the strings that represent values of other types, so that they cannot collide with real strings in the history. */
 const mark = '\0';
 
 export function toValue(raw: unknown): Value {
@@ -133,17 +135,17 @@ export function toValue(raw: unknown): Value {
   }
 }
 
-/** A value for a sentence: strings without quotes, anything else as JSON. */
+/** Formats a value for use in a sentence: strings without quotes, anything else as JSON. */
 export function elementText(value: Value): string {
   if (typeof value !== 'string') return textOf(value);
   if (value.startsWith(mark)) return cutInTheMiddle(value.slice(mark.length));
   return /^[\w.-]+$/.test(value) && !/^\d/.test(value) ? value : cutInTheMiddle(JSON.stringify(value));
 }
 
-/** Maximum number of elements of a list in a sentence. */
+/** The maximum number of list elements shown in a sentence. */
 const mostElements = 8;
 
-/** A list for a sentence, such as `[1 2 3]`. Long lists are reduced to their end, which matters most. */
+/** Formats a list for use in a sentence, such as `[1 2 3]`. For a long list, only the tail is shown, since it matters most. */
 export function shownList(elements: readonly Value[]): string {
   const last = elements.slice(-mostElements).map(elementText).join(' ');
   return elements.length > mostElements ? `[... ${last}]` : `[${last}]`;

@@ -16,9 +16,9 @@ import {
 } from './values.ts';
 
 export interface BankOptions {
-  /** The sum of all balances. Taken from the first read by default. */
+  /** The sum of all balances. Defaults to the total in the first read. */
   readonly total?: Numeric;
-  /** The names of all accounts. Taken from the first read by default. */
+  /** The names of all accounts. Defaults to the accounts in the first read. */
   readonly accounts?: readonly string[];
   readonly negativeBalances?: boolean;
 }
@@ -30,14 +30,14 @@ export const bankVocabulary: Vocabulary = {
 };
 
 /**
- * Checks accounts with `transfer` of `{"from","to","amount"}` and `read` of all balances. A list of balances belongs to
- * the accounts 0, 1 and so on, as in Jepsen's first bank tests. Every read must show the same total (`wrong-total`),
- * only known accounts (`unexpected-account`), a balance for each account (`nil-balance`), and no negative balance
- * (`negative-balance`) unless allowed. A wrong total shows that a read saw half a transfer.
+ * Checks a bank workload, in which `transfer` takes `{"from","to","amount"}` and `read` returns all balances. If a read returns a list, the accounts
+ * are numbered from 0, as in Jepsen's original bank tests. Every read must show the same total (`wrong-total`), only known accounts
+ * (`unexpected-account`), a balance for each account (`nil-balance`) and, unless they are allowed, no negative balances (`negative-balance`). A wrong
+ * total means that a read observed a partial transfer.
  *
- * The total does not show a transfer that is lost completely. So after the recovery of a run, the balances must match
- * the first read and all transfers since (`wrong-balance`). Transfers whose outcome is unknown may or may not be
- * included. If there are many, only the range of each balance is checked.
+ * Losing an entire transfer does not change the total. So once a run has recovered, the balances must also equal the first read plus all later
+ * transfers (`wrong-balance`). Transfers with an unknown outcome may or may not be included. If there are many such transfers, each balance is only
+ * checked against its possible range.
  */
 export function checkBank(history: readonly Operation[], options: BankOptions = {}): CheckerResult {
   const calls = callsOf(history, bankVocabulary);
@@ -76,7 +76,7 @@ export function checkBank(history: readonly Operation[], options: BankOptions = 
 }
 
 interface Expected {
-  /** The first read. It provides the total and the accounts if the user has not stated them. */
+  /** The first read, which supplies the total and the accounts unless the user specified them. */
   readonly first: Success;
   readonly total: Numeric;
   readonly isGiven: boolean;
@@ -108,7 +108,7 @@ function balancesOf(read: Success): Balances {
   return { read, balances, total };
 }
 
-/** Checks the balances that a read returned. Reports at most one anomaly, because the others would follow from it. */
+/** Checks the balances returned by one read. Reports at most one anomaly, because any others would be consequences of the first. */
 function judgeBalances({ read, balances, total }: Balances, expected: Expected, findings: Findings): void {
   const { index } = read.completion;
   const strangers = [...balances.keys()].filter((account) => !expected.accounts.has(account));
@@ -138,15 +138,15 @@ function judgeBalances({ read, balances, total }: Balances, expected: Expected, 
 }
 
 interface Transfers {
-  /** The balances after the first read and all transfers that were certainly made since. */
+  /** The balances from the first read, updated with every later transfer that definitely took effect. */
   readonly balances: ReadonlyMap<string, Numeric>;
-  /** The transfers that may or may not be included, as their changes of accounts. */
+  /** The transfers that may or may not be included, each as a list of balance changes. */
   readonly possible: readonly Changes[];
 }
 
 type Changes = readonly (readonly [account: string, change: Numeric])[];
 
-/** Sorts the transfers into those that a final read must include, and those that it may include. */
+/** Splits the transfers into those that a final read must include and those that it may include. */
 function transfersSince(transfers: readonly Pair[], { read, balances: first }: Balances): Transfers {
   const balances = new Map([...first].map(([account, balance]) => [account, balance ?? 0]));
   const possible: Changes[] = [];
@@ -187,10 +187,10 @@ function judgeTransfers(reads: readonly Balances[], transfers: Transfers, findin
   });
 }
 
-/** Number of possible transfers up to which every choice of them is compared with a read. It limits the sums to twice 4,096. */
+/** The maximum number of uncertain transfers for which every subset is checked against a read. This limits the search to 2 × 4,096 sums. */
 const mostChosen = 24;
 
-/** The accounts whose balances no choice of the possible transfers explains. */
+/** Returns the accounts whose balances cannot be explained by any subset of the uncertain transfers. */
 function unexplained(read: Balances['balances'], transfers: Transfers): readonly string[] {
   const accounts = [...read.keys()];
   const outside = accounts.filter((account) => {
@@ -200,14 +200,14 @@ function unexplained(read: Balances['balances'], transfers: Transfers): readonly
   });
   const { possible, balances } = transfers;
   if (outside.length > 0 || possible.length > mostChosen) return outside;
-  // Half of the transfers are chosen forwards from the certain balances, and the others backwards from the read.
+  // Meet in the middle: apply half of the transfers forward from the known balances, and the other half backward from the read.
   const half = Math.ceil(possible.length / 2);
   const forwards = new Set(choices(accounts, balances, possible.slice(0, half)));
   const others = possible.slice(half).map((changes) => changes.map(([account, change]) => [account, -change] as const));
   return choices(accounts, read, others).some((sums) => forwards.has(sums)) ? [] : accounts;
 }
 
-/** The balances after each choice of transfers, as texts. */
+/** Returns the balances that result from each subset of the transfers, encoded as strings. */
 function choices(accounts: readonly string[], start: Balances['balances'], transfers: readonly Changes[]): string[] {
   let sums = [new Map(accounts.map((account) => [account, start.get(account) ?? 0]))];
   for (const changes of transfers) {
@@ -221,7 +221,7 @@ function choices(accounts: readonly string[], start: Balances['balances'], trans
   return sums.map((balances) => [...balances.values()].join(' '));
 }
 
-/** The lowest and highest final balance of an account that the transfers allow. */
+/** Returns an account's lowest and highest possible final balance, given the transfers. */
 function boundsOf(account: string, { balances, possible }: Transfers): { lower: Numeric; upper: Numeric } {
   let lower = balances.get(account) ?? 0;
   let upper = lower;

@@ -28,13 +28,12 @@ export interface CounterOptions {
 }
 
 /**
- * Checks a counter with `read` and `add` of a number, which may be negative. A read must lie within the bounds that the
- * additions allow (`out-of-bounds`). Additions that were acknowledged before the read began count fully. Those that may
- * have happened before it ended only widen the bounds. Failed ones do not count. The verdict is `unknown` only if no
- * operation succeeded.
+ * Checks a counter workload with `read` and `add` operations. Amounts may be negative. Each read must fall within the bounds implied by the additions
+ * (`out-of-bounds`). Additions acknowledged before the read began count in full. Additions that may have taken effect before the read ended only
+ * widen the bounds. Failed additions are ignored. The verdict is `unknown` if no operation succeeded.
  *
- * If some reads are marked as final, the counter is eventually consistent, as in Maelstrom. Then only the final reads
- * must include all acknowledged additions.
+ * If any reads are marked as final, the counter is treated as eventually consistent, as in Maelstrom. In that case, only the final reads must include
+ * all acknowledged additions, and the verdict is `unknown` if none of them succeeded.
  */
 export function checkCounter(history: readonly Operation[], { initial }: CounterOptions = {}): CheckerResult {
   const calls = callsOf(history, counterVocabulary);
@@ -83,21 +82,21 @@ export function checkCounter(history: readonly Operation[], { initial }: Counter
 interface Bounds {
   readonly lower: Numeric;
   readonly upper: Numeric;
-  /** The sum of the additions that were certainly made before the read began. */
+  /** The sum of the additions that definitely took effect before the read began. */
   readonly certain: Numeric;
 }
 
-/** The additions to a counter, with their sums at each point of the history. */
+/** A counter's additions, with running totals for each point in the history. */
 interface Additions {
   readonly count: number;
   readonly acknowledged: number;
   /** Whether any of the added amounts was negative. */
   readonly subtracts: boolean;
-  /** Returns the lowest and highest value that a read may return. `isBehind`: whether the read may lack acknowledged additions. */
+  /** Returns the lowest and highest values that a read may return. If `isBehind` is set, the read is allowed to miss acknowledged additions. */
   boundsOf(read: Success, isBehind: boolean): Bounds;
   /**
-   * Checks whether additions that had failed before a read explain its wrong result. If so, returns the index of the last of them; otherwise an
-   * empty list.
+   * Checks whether a read's wrong result can be explained by earlier additions that were reported as failed. Returns a list containing the index of
+   * the last such addition, or an empty list if they do not explain the result.
    */
   failedBehind(read: Success, found: Numeric, bounds: Bounds): readonly number[];
 }
@@ -160,7 +159,7 @@ function returnedSum(completion: Operation): RefusedOperation {
   );
 }
 
-/** Computes the sum of all amounts that were added before a given index of the history. */
+/** Computes the sum of all amounts added before a given history index. */
 class RunningSum {
   #entries: { readonly index: number; readonly amount: Numeric }[] = [];
   #sums: Numeric[] = [];
@@ -169,7 +168,7 @@ class RunningSum {
     this.#entries.push({ index, amount });
   }
 
-  /** Computes the sums. After this call, no amounts may be added. */
+  /** Computes the prefix sums. No amounts may be added after this call. */
   seal(): void {
     this.#entries.sort((a, b) => a.index - b.index);
     let sum: Numeric = 0;

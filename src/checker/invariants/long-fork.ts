@@ -14,7 +14,10 @@ import {
 } from './values.ts';
 
 export interface LongForkOptions {
-  /** Number of keys in each read. Reads of another size are ignored. Any size by default. */
+  /**
+   * The expected number of keys in each read. A read of any other size makes the verdict `unknown`, unless an anomaly is found. By default, any size
+   * is accepted.
+   */
   readonly groupSize?: number;
 }
 
@@ -25,20 +28,21 @@ export const longForkVocabulary: Vocabulary = {
 };
 
 /**
- * Finds long forks, which parallel snapshot isolation allows and snapshot isolation does not: one read shows the write
- * of `x` but not that of `y`, and another one shows `y` but not `x`, so the writes have no common order (`long-fork`).
- * Operations are transactions: `write` of `[["w",k,v]]`, once for each key, and `read` of `[["r",k,v],...]`, with nil
- * for unwritten keys. A value that nobody wrote is a `garbage-read`, if the history contains writes. An acknowledged
- * write that no final read shows is `lost`.
+ * Finds long forks, which parallel snapshot isolation allows but snapshot isolation forbids. In a `long-fork`, one read observes the write to `x` but
+ * not the write to `y`, while another observes `y` but not `x`, so the reads disagree on the order of the writes.
  *
- * Keys that are written twice cannot be checked, because it is unclear which write a read misses.
+ * Operations are transactions. Each key is written once, by a `write` with the value `[["w",k,v]]`. A `read` has the value `[["r",k,v],...]`, with
+ * nil for unwritten keys. If the history contains writes, reading a value that was never written is a `garbage-read`. An acknowledged write that is
+ * missing from all final reads is `lost`.
+ *
+ * A key that is written twice cannot be checked, because there is no way to tell which write a read missed.
  */
 export function checkLongFork(history: readonly Operation[], { groupSize }: LongForkOptions = {}): CheckerResult {
   const transactions = callsOf(history, longForkVocabulary);
   const writes = writesOf(transactions);
   const findings = new Findings();
   const sightings = new Map<Identity, Map<Identity, Sighting>>();
-  /** For each key: the first value that a read returned. Used if the history contains no writes. */
+  /** The first value read for each key. Only used if the history contains no writes. */
   const shownValues = new Map<Identity, Identity>();
   const problems: string[] = [];
   let reads = 0;
@@ -67,13 +71,13 @@ export function checkLongFork(history: readonly Operation[], { groupSize }: Long
 interface Write {
   readonly value: Identity;
   readonly acknowledged: boolean;
-  /** Whether the write certainly had no effect. */
+  /** Whether the write definitely had no effect. */
   readonly failed: boolean;
   readonly index: number;
 }
 
 interface Writes {
-  /** For each key: its first write that may have taken effect. If there is none, its last failed write. */
+  /** Maps each key to its first write that may have taken effect, or to its last write if all of them failed. */
   readonly keys: ReadonlyMap<Identity, Write>;
   readonly twice: readonly string[];
 }
@@ -83,7 +87,7 @@ interface Read {
   readonly keys: readonly { readonly key: unknown; readonly value: unknown }[];
 }
 
-/** One operation of a transaction, such as `["r","x",1]`. */
+/** A single read or write within a transaction, such as `["r","x",1]`. */
 type Access = readonly [name: string, key: unknown, value: unknown];
 
 function accessesOf(operation: Operation): readonly Access[] {
@@ -117,7 +121,7 @@ function writesOf(transactions: readonly Pair[]): Writes {
   return { keys, twice };
 }
 
-/** Returns the keys and values that a transaction read. Returns null if the transaction does anything besides reading. */
+/** Returns the keys and values that a transaction read, or null if the transaction is not read-only. */
 function readOf(pair: Success): Read | null {
   const accesses = accessesOf(pair.completion);
   const isRead = accesses.length > 0 && accesses.every(([name]) => name === 'r' || name === 'read');
@@ -135,7 +139,7 @@ function judgeValues(
   for (const { key, value } of keys) {
     if (value === null) continue;
     const id = identityOf(key);
-    // Without any writes in the history, the values of reads can only be compared with each other.
+    // If the history contains no writes, reads can only be compared with each other.
     if (writes.keys.size === 0) {
       const other = shownValues.get(id);
       if (other === undefined) shownValues.set(id, identityOf(value));
@@ -161,13 +165,13 @@ function judgeValues(
   }
 }
 
-/** A read that showed the write of one key but not the write of another key. */
+/** A read that observed the write to one key but not the write to another. */
 interface Sighting {
   readonly pair: Success;
   readonly value: unknown;
 }
 
-/** Finds acknowledged writes that no final read shows. */
+/** Finds acknowledged writes that are missing from all final reads. */
 function judgeLosses(
   history: readonly Operation[],
   transactions: readonly Pair[],
@@ -179,7 +183,7 @@ function judgeLosses(
     .filter(isOk)
     .filter(({ invocation }) => invocation.index > recovered)
     .flatMap((pair) => readOf(pair) ?? []);
-  /** For each key: the last final read of the key, and whether any final read showed a value. */
+  /** Maps each key to its last final read, and records whether any final read returned a value for the key. */
   const found = new Map<Identity, { readonly pair: Success; readonly key: unknown; readonly isSeen: boolean }>();
   for (const { pair, keys } of finalReads) {
     for (const { key, value } of keys) {
@@ -198,7 +202,7 @@ function judgeLosses(
   }
 }
 
-/** Reports a long fork if this read shows the write of one key but not of another, and an earlier read showed the opposite. */
+/** Reports a long fork if this read observed the write to one key but not to another, and an earlier read observed the opposite. */
 function judgeForks({ pair, keys }: Read, sightings: Map<Identity, Map<Identity, Sighting>>, findings: Findings): void {
   const seen = keys.filter(({ value }) => value !== null);
   const unseen = keys.filter(({ value }) => value === null);
@@ -210,7 +214,7 @@ function judgeForks({ pair, keys }: Read, sightings: Map<Identity, Map<Identity,
       const otherId = identityOf(other);
       if (!after.has(otherId)) after.set(otherId, { pair, value });
       const reverse = sightings.get(otherId)?.get(id);
-      // At most one fork is reported for each read, because all of its keys show the same fork.
+      // Report at most one fork per read, because all of the read's keys reveal the same fork.
       if (reverse === undefined || isReported) continue;
       isReported = true;
       findings.add('long-fork', () => longFork(pair, { key, value }, reverse, other));

@@ -14,11 +14,11 @@ import { checkSetFull } from './set-full.ts';
 import { checkUniqueIds, idsVocabulary } from './unique-ids.ts';
 import { type Numeric, returnsSum } from './values.ts';
 
-/** Facts about a test that its history does not contain. */
+/** Test parameters that are not recorded in the history. */
 export interface InvariantOptions {
-  /** The initial value of every key, or a record with an initial value for each key. */
+  /** A single initial value for all keys, or a record that maps each key to its initial value. */
   readonly initial?: unknown;
-  /** For `long-fork`: number of keys in each read. */
+  /** For `long-fork`: the number of keys in each read. */
   readonly groupSize?: number;
   /** For `bank`: the sum of all balances, and whether balances may be negative. */
   readonly total?: Numeric;
@@ -27,14 +27,14 @@ export interface InvariantOptions {
   readonly atLeastOnce?: boolean;
 }
 
-/** A checker for one property of a data type, such as a set or a queue. It has the name that Jepsen uses for it, if there is one. */
+/** A checker for one property of a data type such as a set or a queue. It is named after the equivalent Jepsen checker, if there is one. */
 export interface Invariant {
   readonly name: string;
   readonly summary: string;
-  /** Names of the operations that the checker knows; null if it accepts any. */
+  /** The names of the operations that the checker supports, or null if it accepts any operation. */
   readonly functions: readonly string[] | null;
   checker(options: InvariantOptions): Checker;
-  /** Whether the operations of a history fit this checker. This chooses the checker if the user has not named one. */
+  /** Whether this checker applies to a history's operations. Used to select a checker when the user has not specified one. */
   recognizes(history: readonly Operation[], functions: ReadonlySet<string>): boolean;
 }
 
@@ -54,7 +54,7 @@ export const invariants: readonly Invariant[] = [
     recognizes: (history, functions) =>
       areAmong(functions, setVocabulary.functions) &&
       (functions.has('add') || functions.has('broadcast') || functions.has('request')) &&
-      // The reads must have returned lists, or nothing at all. In the second case, the history may also be that of a counter.
+      // The reads must have returned lists or no values at all. In the latter case, this could also be a counter history.
       (history.some(reads((value) => Array.isArray(value))) || !history.some(reads(isGiven))),
   },
   {
@@ -73,7 +73,7 @@ export const invariants: readonly Invariant[] = [
       areAmong(functions, ['add', 'read']) &&
       functions.has('add') &&
       history.every(isNumberOrNil) &&
-      // This checker is not chosen if additions return the new value, because the linearizability checker can then judge more of the history.
+      // Skip this checker if additions return the new value, because the linearizability checker can verify more of such a history.
       !clientPairs(history).some((pair) => pair.invocation.f === 'add' && returnsSum(pair)),
   },
   {
@@ -130,7 +130,7 @@ export const invariants: readonly Invariant[] = [
   },
 ];
 
-/** Returns a checker that judges each key separately, with the initial value of that key. */
+/** Returns a checker that checks each key independently, starting from that key's initial value. */
 function fromInitial(
   options: InvariantOptions,
   check: (history: readonly Operation[], options: InvariantOptions) => CheckerResult,
@@ -149,7 +149,7 @@ function reads(condition: (value: unknown) => boolean): (operation: Operation) =
   return ({ type, f, value }) => type === 'ok' && f === 'read' && condition(value);
 }
 
-/** Whether the operation's value is a list of reads and writes, such as `[["r",0,null],["r",1,1]]`. Operations on registers have no such values. */
+/** Whether the operation's value is a list of reads and writes, such as `[["r",0,null],["r",1,1]]`. Register operations never have such values. */
 function isOfAccesses({ process, value }: Operation): boolean {
   if (process === 'nemesis' || !isGiven(value)) return true;
   const isAccess = (part: unknown): boolean => Array.isArray(part) && accessNames.includes(part[0]);

@@ -16,7 +16,7 @@ import {
 export interface QueueOptions {
   /** The initial elements; none by default. */
   readonly initial?: unknown;
-  /** Whether elements may be delivered more than once. They are then counted as `repeated` and are no anomaly. */
+  /** Whether elements may be delivered more than once. If so, redeliveries are counted as `repeated` rather than reported as anomalies. */
   readonly atLeastOnce?: boolean;
 }
 
@@ -27,8 +27,8 @@ export const queueVocabulary: Vocabulary = {
 };
 
 /**
- * Checks a queue whose elements may come out in any order. Each dequeued element must have been enqueued before (`unexpected`), and may not be
- * dequeued more often than that (`duplicated`). Elements that were never dequeued count as still in the queue.
+ * Checks a queue whose elements may be dequeued in any order. Every dequeued element must have been enqueued earlier (`unexpected`), and must not be
+ * dequeued more often than it was enqueued (`duplicated`). Elements that were never dequeued are assumed to still be in the queue.
  */
 export function checkQueue(history: readonly Operation[], options: QueueOptions = {}): CheckerResult {
   const queue = observe(history, options);
@@ -38,12 +38,12 @@ export function checkQueue(history: readonly Operation[], options: QueueOptions 
 }
 
 /**
- * Checks a queue that is emptied at the end by `dequeue` or `drain`. In addition to `checkQueue`, every element whose
- * `enqueue` was acknowledged must come out (`lost`). Elements whose enqueue had an unknown outcome but that came out
- * are counted as recovered.
+ * Checks a queue that is emptied by `dequeue` or `drain` at the end of the test. Performs the same checks as `checkQueue`, and also requires every
+ * element with an acknowledged `enqueue` to be dequeued (`lost`). An element counts as recovered if it was dequeued although its enqueue had an
+ * unknown outcome.
  *
- * A dequeue of unknown outcome may have removed an element unseen. If no more elements are missing than there were such
- * dequeues, the verdict is `unknown`.
+ * A dequeue with an unknown outcome may have removed an element without reporting it. If such dequeues could account for all missing elements, the
+ * verdict is `unknown`.
  */
 export function checkTotalQueue(history: readonly Operation[], options: QueueOptions = {}): CheckerResult {
   const queue = observe(history, options);
@@ -71,13 +71,10 @@ export function checkTotalQueue(history: readonly Operation[], options: QueueOpt
 
 interface Element {
   readonly value: unknown;
-  /**
-   * The operations that enqueued the element and did not fail, as sorted indices: of the completion if it was acknowledged, otherwise of the
-   * invocation.
-   */
+  /** The invocation indices of this element's enqueues, in ascending order. Failed enqueues are excluded. */
   readonly enqueued: number[];
   readonly acknowledged: number[];
-  /** Index of the completion of a failed enqueue; null if none failed. */
+  /** The completion index of a failed enqueue, or null if none failed. */
   failed: number | null;
   /** Indices of the operations that removed the element, sorted. */
   readonly dequeued: number[];
@@ -85,7 +82,7 @@ interface Element {
 
 interface Queue {
   readonly elements: ReadonlyMap<Identity, Element>;
-  /** The maximum number of elements that operations of unknown outcome may have removed. Infinity if a drain has an unknown result. */
+  /** The maximum number of elements that operations with an unknown outcome may have removed. Infinity if any of those operations is a drain. */
   readonly uncertain: number;
 }
 
@@ -125,7 +122,7 @@ function observe(history: readonly Operation[], { initial }: QueueOptions): Queu
   return { elements, uncertain };
 }
 
-/** Returns the elements that an operation removed from the queue. Some systems answer nil if the queue is empty. */
+/** Returns the elements that an operation removed from the queue. Some systems return nil when the queue is empty. */
 function takenBy(completion: Operation): readonly unknown[] {
   const { f, value } = completion;
   if (value === null || value === undefined) return [];

@@ -6,7 +6,7 @@ import { type CheckerResult, citing, counted, enumeration, Findings } from '../v
 import { callsOf, type Vocabulary } from '../vocabulary.ts';
 import { type Identity, identityOf, isOk, operationOutcome, recoveryOf, valueText } from './values.ts';
 
-/** The session guarantees of Terry et al. (PDIS 1994), by the earlier and the later operation of the session. */
+/** The session guarantees from Terry et al. (PDIS 1994), keyed by the kinds of the earlier and the later operation in a session. */
 const guarantees = {
   'read read': 'monotonic-reads',
   'write read': 'read-your-writes',
@@ -16,7 +16,7 @@ const guarantees = {
 
 type Guarantee = (typeof guarantees)[keyof typeof guarantees];
 
-/** The session guarantees in order of precedence. If a history breaks several of them, the anomaly gets the name of the first one in this list. */
+/** The session guarantees in order of precedence. An anomaly that violates several guarantees is named after the one listed first. */
 const precedence: readonly Guarantee[] = [
   'read-your-writes',
   'monotonic-reads',
@@ -25,7 +25,7 @@ const precedence: readonly Guarantee[] = [
 ];
 
 export interface SessionsOptions {
-  /** The initial value of every key, or a record with an initial value for each key. Nil always counts as initial, too. */
+  /** A single initial value for all keys, or a record that maps each key to its initial value. Nil is always accepted as an initial value too. */
   readonly initial?: unknown;
 }
 
@@ -36,13 +36,13 @@ export const sessionsVocabulary: Vocabulary = {
 };
 
 /**
- * Checks the four session guarantees for registers with `write` and `read`, to which each value is written once. Each
- * process is a session: the versions of a key that it reads or writes must never get older. So the sequences of
- * versions in all sessions must fit one order, which begins with nil. Otherwise they form a cycle, which is reported
- * under the name of the broken guarantee. A value that nobody wrote is a `garbage-read`.
+ * Checks the four session guarantees on registers with `write` and `read` operations. Each value must be written only once. Every process is a
+ * session, and must never read or write an older version of a key than it has already seen. The version sequences of all sessions must therefore be
+ * consistent with a single order that starts with nil. If they are not, they form a cycle, which is reported under the name of the violated
+ * guarantee. Reading a value that was never written is a `garbage-read`.
  *
- * Each key is checked separately. Relations between keys belong to causal consistency. Keys to which a value was
- * written twice cannot be checked.
+ * Each key is checked separately, since ordering across keys is a matter of causal consistency. A key cannot be checked if the same value was written
+ * to it twice.
  */
 export function checkSessions(history: readonly Operation[], { initial }: SessionsOptions = {}): CheckerResult {
   const registers = registersOf(history, initial);
@@ -81,11 +81,11 @@ interface Touch {
 
 interface Register {
   readonly key: Operation['key'];
-  /** For each session: its reads and writes in order. */
+  /** Each session's reads and writes, in order. */
   readonly sessions: Map<Operation['process'], Touch[]>;
-  /** For each written value: the outcome of the write, and the index of its operation. */
+  /** Maps each written value to the write's outcome and operation index. */
   readonly writes: Map<Identity, { readonly outcome: ReturnType<typeof operationOutcome>; readonly index: number }>;
-  /** A value that was written twice to the register; null if there is none. */
+  /** A value that was written to the register twice, or null if there is none. */
   twice: unknown;
 }
 
@@ -103,7 +103,7 @@ function registersOf(history: readonly Operation[], initial: unknown): Map<Ident
     }));
     const outcome = operationOutcome(pair);
     const first = identityOf(initialAt(initial, key));
-    // A write of the initial value counts as a value that was written twice, because reads cannot distinguish it from the initial state.
+    // Writing the initial value counts as a duplicate write, because reads cannot distinguish it from the initial state.
     if (f === 'write' && first !== null && identityOf(invocation.value) === first) register.twice ??= invocation.value;
     if (f === 'write') recordWrite(register, pair);
     if (outcome === 'fail' || (f === 'read' && !isOk(pair))) continue;
@@ -130,14 +130,14 @@ function recordWrite(register: Register, pair: Pair): void {
   }
 }
 
-/** Two successive operations of a session that show the order of two versions: `from` is not newer than `to`. */
+/** An ordering of two versions, established by two consecutive operations in a session: `from` is no newer than `to`. */
 interface Order {
   readonly from: Identity;
   readonly to: Identity;
   readonly by: readonly [Touch, Touch];
 }
 
-/** Checks the session guarantees for one register. Returns the number of pairs of successive operations that it compared. */
+/** Checks the session guarantees for one register. Returns how many pairs of consecutive operations were compared. */
 function judgeRegister(register: Register, recovered: number, findings: Findings): number {
   const orders: Order[] = [];
   let steps = 0;
@@ -157,7 +157,7 @@ function judgeRegister(register: Register, recovered: number, findings: Findings
   return steps;
 }
 
-/** Reports a lost write if all final reads of a run returned older versions. */
+/** Reports a write as lost if all of the run's final reads returned older versions. */
 function judgeLosses(register: Register, orders: readonly Order[], recovered: number, findings: Findings): void {
   const touches = [...register.sessions.values()].flat();
   const finalReads = touches.filter(({ kind, index }) => kind === 'read' && index > recovered);

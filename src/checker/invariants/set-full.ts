@@ -27,31 +27,32 @@ import {
 
 export interface SetFullOptions extends SetOptions {
   /**
-   * Whether the set must be linearizable: an element must be in every read that begins after its add was acknowledged,
-   * or after a read that contained it had ended.
+   * Whether the set must be linearizable. If so, once an element has been acknowledged or returned by a read, it must appear in every read that
+   * begins later.
    */
   readonly linearizable?: boolean;
   /**
-   * Whether elements may disappear again if they were read but their adds were never acknowledged. This happens if
-   * reads do not wait for replicas.
+   * Whether an element may disappear after being read, provided that its add was never acknowledged. This can happen when reads do not wait for
+   * replication.
    */
   readonly dirtyReads?: boolean;
-  /** The words for the elements in sentences. By default they are called elements. */
+  /** The wording used for elements in messages. By default, they are called "elements". */
   readonly words?: SetWords;
 }
 
 /**
- * Checks a set that clients read during the whole test, with `add` of one element and `read` of all elements. An element is *known* once its add was
- * acknowledged or a read has returned it. Each known element has one of these fates:
- * - The last read that could show the element contains it. Then the element is stable. Earlier reads without the element were stale if they began
- *   after it was known. The time until the last of them is the delay until the element was visible.
- * - The last read that could show the element lacks it. The element is `lost` if its add was acknowledged before this read, otherwise `vanished`.
- *   After a run has recovered, a node may still lag behind. So one final read with the element is enough, and the final reads without it count as
- *   stale.
- * - No read began after the element was known. Then it cannot be judged.
+ * Checks a set that clients read throughout the test. `add` inserts one element, and `read` returns all elements. An element is *known* once its add
+ * has been acknowledged or a read has returned it. A read is *eligible* for an element if the element's first add began before the read ended. Each
+ * known element falls into one of three cases:
+ * - The last eligible read contains the element, so the element is stable. Any earlier read that missed the element is stale if it began after the
+ *   element was known. The time until the last stale read is the element's visibility delay.
+ * - The last eligible read does not contain the element. The element is `lost` if its add was acknowledged before that read, and `vanished`
+ *   otherwise. A node may still lag after the run has recovered, so it is enough for one final read to contain the element. Final reads that miss it
+ *   count as stale.
+ * - No read began after the element was known, so the element cannot be checked.
  *
- * A read can show an element if the first add of the element began before the read ended. An element that nobody added is `unexpected`, and one that
- * occurs twice in a read is `duplicated`. Stale reads are an anomaly (`stale`) only if the set must be linearizable.
+ * An element that was never added is `unexpected`, and one that appears twice in a read is `duplicated`. Stale reads are an anomaly (`stale`) only if
+ * the set must be linearizable.
  */
 export function checkSetFull(
   history: readonly Operation[],
@@ -115,14 +116,14 @@ export function checkSetFull(
   });
 }
 
-/** An element of the set, with the reads that decide what became of it. */
+/** A set element, with the reads that determine its fate. */
 interface Tracked {
   readonly attempt: Attempt;
-  /** The first operation that proves that the element was in the set, and its time; null if there is none. */
+  /** The index and time of the first operation that proves the element was in the set, or null if there is none. */
   known: { readonly index: number; readonly time: number | undefined } | null;
   /**
-   * Two reads: the one that began last among those that contain the element (`present`), and the one that began last among those that lack it
-   * although they could show it (`absent`).
+   * `present` is the most recently invoked read that contains the element. `absent` is the most recently invoked read that could have contained the
+   * element but does not.
    */
   present: Success | null;
   absent: Success | null;
@@ -144,7 +145,7 @@ function trackElements(
   }
   const unresolved = new Unresolved(elements);
   const reported = new Set<Identity>();
-  /** The first read that has an element more than once. */
+  /** For each duplicated element, the first read that contains it more than once. */
   const repeated = new Map<Identity, { readonly value: unknown; readonly read: Success }>();
   const byBeginning = reads.toSorted((a, b) => b.invocation.index - a.invocation.index);
   byBeginning.forEach((read, turn) => {
@@ -153,7 +154,7 @@ function trackElements(
       const id = identityOf(value);
       const isRepeated = seen.has(id);
       seen.add(id);
-      // Later reads come first, so the first read of all stays.
+      // Reads are visited in reverse order, so the earliest read wins.
       if (isRepeated) repeated.set(id, { value, read });
       const number = numbers.get(id);
       if (number !== undefined) {
@@ -171,7 +172,7 @@ function trackElements(
   return elements;
 }
 
-/** Records that a read contains the element. Must be called for the reads in reverse order, so the first one is the read that began last. */
+/** Records that a read contains the element. Reads must be passed in reverse invocation order. */
 function witness(element: Tracked, read: Success): void {
   element.present ??= read;
   const { index, time } = read.completion;
@@ -179,15 +180,17 @@ function witness(element: Tracked, read: Success): void {
 }
 
 /**
- * The elements for which no read without them has been found yet, sorted by the time of their first add. Reads are taken in reverse order, beginning
- * with the one that began last. Each element is visited once for each read that contains it and once for the first that lacks it, so the cost is
- * linear.
+ * The elements that have not yet been found missing from any read, ordered by their first add. Reads are processed in reverse invocation order. An
+ * element is visited once for each read that contains it and once for the first read that does not, so the total cost is linear.
  */
 class Unresolved {
   readonly #elements: readonly Tracked[];
-  /** A linked list of the unresolved elements: for each element, the index of the next one. The last entry points to the first element. */
+  /**
+   * A linked list of the unresolved elements. Each element's entry holds the index of the next element. The last entry of the array points to the
+   * head of the list.
+   */
   readonly #next: Int32Array;
-  /** For each element: the number of the last read that was found to contain it, or -1. Reads are numbered in the order in which they are taken. */
+  /** For each element, the number of the last read found to contain it, or -1. Reads are numbered in processing order. */
   readonly #marks: Int32Array;
 
   constructor(elements: readonly Tracked[]) {
@@ -200,7 +203,7 @@ class Unresolved {
     this.#marks[number] = turn;
   }
 
-  /** Records the read for all unresolved elements that it lacks although it could show them. They are then resolved. */
+  /** Resolves every unresolved element that this read could have contained but does not, and records the read as the element's `absent` read. */
   miss(read: Success, turn: number): void {
     const count = this.#elements.length;
     let before = count;
@@ -220,8 +223,8 @@ class Unresolved {
 type Fate = 'stable' | 'lost' | 'vanished' | 'never-read' | 'unknown';
 
 /**
- * Returns what became of an element, such as `lost`. `recovered`: the index in the history where the system had recovered. After it, one read with
- * the element is enough.
+ * Returns an element's fate, such as `lost`. `recovered` is the history index at which the system had recovered. After that point, it is enough for
+ * one read to contain the element.
  */
 function fateOf({ attempt, known, present, absent }: Tracked, recovered: number): Fate {
   if (known === null) return 'unknown';
@@ -242,8 +245,8 @@ function isStale({ known, absent }: Tracked): boolean {
 }
 
 /**
- * Returns the time from the moment when the element was known to be in the set until the beginning of the last read without it. Returns null if the
- * history has no times.
+ * Returns the time from when the element was first known to be in the set to the start of the last read that missed it. Returns null if the history
+ * has no timestamps.
  */
 function delayOf({ known, absent }: Tracked): number | null {
   if (known?.time === undefined) return null;
@@ -284,12 +287,12 @@ function staleRead({ attempt, known, absent, present }: Tracked, words: SetWords
   };
 }
 
-/** The name of an element in a sentence, such as `Element 5`. */
+/** Formats an element's name for use in a message, such as `Element 5`. */
 function nameOf({ element }: Attempt, { noun }: SetWords): string {
   return `${noun.charAt(0).toUpperCase()}${noun.slice(1)} ${valueText(element)}`;
 }
 
-/** Quantiles of some values: half of them are at most `p50`. */
+/** Quantiles of a sample. For example, half of the values are at most `p50`. */
 interface Quantiles {
   readonly min: number;
   readonly p50: number;
@@ -298,7 +301,7 @@ interface Quantiles {
   readonly max: number;
 }
 
-/** The quantiles of some values by the nearest-rank method. Null if there are no values. */
+/** Computes quantiles with the nearest-rank method. Returns null if there are no values. */
 function quantilesOf(values: readonly number[]): Quantiles | null {
   if (values.length === 0) return null;
   const sorted = Float64Array.from(values).sort();

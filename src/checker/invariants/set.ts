@@ -21,9 +21,9 @@ export interface SetOptions {
 }
 
 /**
- * Checks a set by its last successful `read`. That read must contain every element whose `add` was acknowledged before
- * it began (`lost`), no element that nobody added (`unexpected`), and each only once (`duplicated`). Elements whose add
- * had an unknown outcome but that are there are counted as recovered.
+ * Checks a set against its last successful `read`. That read must contain every element whose `add` was acknowledged before the read began (`lost`).
+ * It must not contain elements that were never added (`unexpected`) or duplicates (`duplicated`). An element counts as recovered if it is present
+ * although its add had an unknown outcome.
  */
 export function checkSet(history: readonly Operation[], { initial }: SetOptions = {}): CheckerResult {
   const calls = callsOf(history, setVocabulary);
@@ -66,7 +66,7 @@ function lastRead(calls: readonly Pair[]): Success | null {
   );
 }
 
-/** Reports the elements of a read that should not be there. Returns all elements of the read. */
+/** Reports unexpected and duplicated elements in a read. Returns all elements that the read contains. */
 function judgeRead(read: Success, attempts: ReadonlyMap<Identity, Attempt>, findings: Findings): Set<Identity> {
   const seen = new Set<Identity>();
   for (const element of collectionOf(read.completion)) {
@@ -87,7 +87,7 @@ function lost({ element, acknowledged, invoked }: Attempt, { invocation, complet
   };
 }
 
-/** An element that a read has more than once. `attempt`: how it was added, if that belongs to the anomaly. */
+/** Describes an element that appears more than once in a read. If `attempt` is given, the anomaly also cites the element's add. */
 export function duplicated(element: unknown, { completion }: Success, words = ofElements, attempt?: Attempt) {
   const added = attempt === undefined ? [] : [attempt.invoked, attempt.acknowledged ?? attempt.invoked];
   return {
@@ -116,15 +116,15 @@ export function unexpected(
   return { sentence: `${read}, ${why}.`, operations: citing(invoked, failed ?? invoked, completion.index), details };
 }
 
-/** The words for the elements of a set in sentences about anomalies. Other workloads call them by other names. */
+/** The wording used for set elements in anomaly messages. Other workloads have their own names for elements. */
 export interface SetWords {
   readonly noun: string;
-  /** The verb for how clients put an element into the set, such as `added`. */
+  /** The past-tense verb for inserting an element, such as `added`. */
   readonly made: string;
-  /** The end of a sentence `The element was known to ...`, such as `be in the set`. */
+  /** Completes the sentence `The element was known to ...`, such as `be in the set`. */
   readonly present: string;
   readonly repeated: (element: string) => string;
-  /** The words for elements that were never lost, such as `stayed in the set`. */
+  /** The phrase for elements that were never lost, such as `stayed in the set`. */
   readonly stayed: string;
 }
 
@@ -136,28 +136,28 @@ export const ofElements: SetWords = {
   stayed: 'stayed in the set',
 };
 
-/** All attempts to add one element to a set. Numbers are indices in the history. */
+/** All attempts to add one element to a set. Operations are identified by their history index. */
 export interface Attempt {
   readonly element: unknown;
-  /** Index of the invocation of the first add. */
+  /** The invocation index of the first add. */
   readonly invoked: number;
-  /** The index of the first completion that acknowledged the element; null if there is none. */
+  /** The index of the first completion that acknowledged the element, or null if there is none. */
   readonly acknowledged: number | null;
   readonly acknowledgedTime: number | undefined;
-  /** Index of the completion of a failed add; null if none failed. */
+  /** The completion index of a failed add, or null if none failed. */
   readonly failed: number | null;
-  /** Whether all adds of the element failed. */
+  /** Whether every attempt to add the element failed. */
   readonly impossible: boolean;
 }
 
-/** The operations of a set. They include those of Maelstrom's broadcast, which uses `broadcast` for `add`, and of the workload `requests`. */
+/** The operations on a set. Also covers the `requests` workload and Maelstrom's broadcast workload, which uses `broadcast` instead of `add`. */
 export const setVocabulary: Vocabulary = {
   name: 'set',
   functions: ['add', 'broadcast', 'request', 'read'],
   needsInvocations: true,
 };
 
-/** Returns all initial elements, and all elements that any client tried to add, in the order of their first add. */
+/** Returns the initial elements, followed by every element that a client tried to add, in order of first attempt. */
 export function attemptsOf(calls: readonly Pair[], initial: unknown): Map<Identity, Attempt> {
   const attempts = new Map<Identity, Attempt>();
   for (const element of initialElements(initial)) {
@@ -186,13 +186,13 @@ export function attemptsOf(calls: readonly Pair[], initial: unknown): Map<Identi
   return attempts;
 }
 
-/** Whether a read can contain an element: somebody had begun to add it before the read ended, and not all attempts failed. */
+/** Whether a read may legally contain an element: an add must have begun before the read ended, and at least one add must not have failed. */
 export function isPossible(attempt: Attempt | undefined, { completion }: Success): boolean {
   if (attempt === undefined || attempt.invoked > completion.index) return false;
   return !attempt.impossible;
 }
 
-/** The elements in an answer. Some systems answer nil for an empty set. */
+/** Returns the elements in a read's result. Some systems return nil for an empty set. */
 export function collectionOf(completion: Operation): readonly unknown[] {
   const { value } = completion;
   if (Array.isArray(value)) return value;

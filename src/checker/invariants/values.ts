@@ -3,24 +3,24 @@ import { type Operation, type Pair, RefusedOperation } from '../../history/opera
 import { toValue, type Value } from '../elle/versions.ts';
 import { cutInTheMiddle, textOf } from '../linearizability/values.ts';
 
-/** A value that a Map or Set can compare: equal values have equal identities. */
+/** A value in a form that can be used as a Map or Set key. Equal values have equal identities. */
 export type Identity = Value | null;
 
 export function identityOf(value: unknown): Identity {
   return value === null || value === undefined ? null : toValue(value);
 }
 
-/** The text of a value for a sentence. */
+/** Formats a value for use in a message. */
 export function valueText(value: unknown): string {
   return cutInTheMiddle(textOf(value));
 }
 
-/** Returns the calls of operations with one of these names. */
+/** Returns the calls whose operation name is one of `names`. */
 export function named(calls: readonly Pair[], ...names: readonly string[]): Pair[] {
   return calls.filter(({ invocation }) => names.includes(invocation.f));
 }
 
-/** The outcome of an operation; `info` without a completion. */
+/** Returns an operation's outcome, or `info` if it never completed. */
 export function operationOutcome({ completion }: Pair): 'ok' | 'fail' | 'info' {
   return completion === null || completion.type === 'invoke' ? 'info' : completion.type;
 }
@@ -36,10 +36,10 @@ export function badInitial(expected: string): UsageError {
   return new UsageError('bad-option', `the initial value must be ${expected}`, { remedy: 'Give another --initial.' });
 }
 
-/** The index that stands for the time before the first operation. */
+/** A sentinel index for the time before the first operation. */
 export const atFirst = -1;
 
-/** Explains in words since when an element must be there, such as `was acknowledged (operation 5)`. */
+/** Returns a phrase that says when an element became required, such as `was acknowledged (operation 5)`. */
 export function acknowledgedAt(index: number | null | undefined): string {
   return index === atFirst ? 'was there at first' : `was acknowledged (operation ${index})`;
 }
@@ -52,8 +52,8 @@ export function initialElements(initial: unknown): readonly unknown[] {
 }
 
 /**
- * Returns the index at which a run had recovered from its faults. Only final reads follow after it. Returns Infinity if the run did not record a
- * recovery.
+ * Returns the history index at which the run had recovered from its faults, or Infinity if no recovery was recorded. Only final reads come after this
+ * index.
  */
 export function recoveryOf(history: readonly Operation[]): number {
   const recovery = history.findLast(({ process, f }) => process === 'nemesis' && f === 'recovery');
@@ -65,7 +65,7 @@ export function malformed(operation: Operation, message: string): RefusedOperati
   return new RefusedOperation(operation, message, remedy);
 }
 
-/** An integer of any size, or a fraction. Sums of integers are exact. */
+/** An arbitrary-precision integer or a floating-point number. Integer sums are exact. */
 export type Numeric = number | bigint;
 
 export function isNumeric(value: unknown): value is Numeric {
@@ -73,14 +73,14 @@ export function isNumeric(value: unknown): value is Numeric {
 }
 
 /**
- * Whether an addition returned the new value of its counter. If the returned number equals the added amount, this is not certain: many histories
- * only repeat the amount.
+ * Whether an addition returned the counter's new value. Returns false if the result equals the amount added, because many histories simply echo the
+ * amount.
  */
 export function returnsSum({ invocation, completion }: Pair): boolean {
   return completion?.type === 'ok' && isNumeric(completion.value) && completion.value !== invocation.value;
 }
 
-/** Adds two numbers exactly. A sum of decimal fractions has no more digits than they have: 0.1 and 0.2 make 0.3. */
+/** Adds two numbers exactly. A decimal sum is rounded to the precision of its operands, so 0.1 + 0.2 is 0.3. */
 export function plus(a: Numeric, b: Numeric): Numeric {
   if (typeof a === 'number' && typeof b === 'number') {
     const sum = a + b;
@@ -96,7 +96,7 @@ function rounded(value: number, digits: number): number {
   return Number.isFinite(value) && digits <= 100 ? Number(value.toFixed(digits)) : value;
 }
 
-/** Number of digits after the decimal point in the shortest text of a number. */
+/** Returns the number of decimal places in a number's shortest representation. */
 function fractionDigits(value: number): number {
   const [mantissa = '', exponent = '0'] = `${value}`.split('e');
   const written = mantissa.split('.')[1]?.length ?? 0;
@@ -107,7 +107,7 @@ function isWhole(value: Numeric): boolean {
   return typeof value === 'bigint' || Number.isInteger(value);
 }
 
-/** The greatest value; 0 if there are none. */
+/** Returns the largest value, or 0 if the list is empty. */
 export function greatest(values: readonly Numeric[]): Numeric {
   let greatest = values[0] ?? 0;
   for (const value of values) if (value > greatest) greatest = value;

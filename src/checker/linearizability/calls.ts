@@ -12,31 +12,30 @@ import {
   type SequentialModel,
 } from './model.ts';
 
-/** The calls on one object, with the operations of the history that they come from. */
+/** The calls on one object, together with the history operations they were derived from. */
 export interface ObjectCalls {
-  /** The key of the object. Undefined if the operations have no keys. */
+  /** The object's key, or undefined if the operations have no keys. */
   readonly key: string | number | undefined;
   readonly problem: Problem;
   /** The invocation and completion of each call. */
   readonly pairs: readonly Pair[];
-  /** Calls that certainly had no effect. */
+  /** Calls that definitely had no effect. */
   readonly failed: readonly Pair[];
 }
 
 export interface Parts {
   readonly parts: readonly ObjectCalls[];
-  /** Number of operations by clients, including those that prove nothing. */
+  /** The number of client operations, including those that carry no information. */
   readonly operations: number;
-  /** Number of operations that certainly took effect. */
+  /** The number of operations that definitely took effect. */
   readonly required: number;
 }
 
 const operationsBetweenLooks = 4096;
 
 /**
- * Splits a history into parts that can be judged separately, one for each key: linearizability is a local property (Herlihy and Wing 1990). Throws a
- * UsageError `bad-history` for an operation that the model does not accept. Calls `look` every few thousand operations, which can throw an error to
- * stop the work.
+ * Splits a history into one part per key. The parts can be checked independently because linearizability is a local property (Herlihy and Wing 1990).
+ * Throws a `bad-history` UsageError if the model rejects an operation. The `look` callback runs every few thousand operations and may throw to abort.
  */
 export function partsOf(
   history: readonly Operation[],
@@ -73,14 +72,14 @@ export function partsOf(
   return { parts, operations, required };
 }
 
-/** Operations of clients and the calls that the search makes from them, both in the order of the history. */
+/** Client operations and the corresponding calls for the search, both in history order. */
 interface Group {
   readonly pairs: Pair[];
   readonly calls: Call[];
   readonly failed: Pair[];
 }
 
-/** Splits the calls on one key into groups that can be judged separately, if the model allows it. */
+/** Splits the calls on one key into groups that can be checked independently, if the model allows it. */
 function partitioned(all: Group, model: SequentialModel): readonly Group[] {
   const nameOf = model.partition?.(all.pairs) ?? null;
   if (nameOf === null || all.pairs.length === 0) return [all];

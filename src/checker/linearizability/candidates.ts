@@ -4,38 +4,34 @@ import type { Outlook } from './outlook.ts';
 import { lowest } from './slots.ts';
 import { none } from './transitions.ts';
 
-/** A candidate that is not a call. If the search chooses it, the next call to complete takes no effect. */
+/** A sentinel candidate that is not a call. Choosing it means that the next call to complete has no effect. */
 export const nobody = -1;
 
 /**
- * Chooses which calls a search tries next, those with the earliest completion first. Each comes with the state that it
- * leads to. `nobody` comes first if it is possible.
+ * Selects the calls that the search tries next, earliest completion first. Each call is paired with its resulting state. If `nobody` is a valid
+ * choice, it is tried first.
  *
- * Many orders explain the same history. It is enough to find one in which few writes stay visible, each as late as
- * possible. So these calls are not tried:
- * - Of interchangeable calls, all but the one that completes first.
+ * Many orders can explain the same history. It is enough to find one in which few writes are visible and each takes effect as late as possible. The
+ * following calls are therefore pruned:
+ * - Interchangeable calls, except the one that completes first.
  * - An optional call that changes nothing, or that makes a required call impossible (`strands`, `Outlook`).
- * - An overwriting or optional call that could as well come later: no open call can observe its state, it does not
- *   complete next, and the next call to complete does not need to be overwritten now.
- * - A second overwrite right after one that nobody observed, if it could have come first (it was invoked before
- *   `unseenSince`).
+ * - An overwriting or optional call that can be deferred: no open call can observe its resulting state, it is not the next call to complete, and the
+ *   next call to complete does not need to be overwritten now.
+ * - An overwrite that directly follows an unobserved overwrite and could have preceded it (that is, it was invoked before `unseenSince`).
  *
- * Allocates nothing, because a search spends most of its time here.
+ * This code does not allocate, because the search spends most of its time here.
  */
 export class Candidates {
   readonly #here: SearchConfiguration;
   readonly #outlook: Outlook;
-  /**
-   * The candidates that the search has yet to try, as pairs of a call and the state that the call leads to. Those of the latest configuration are on
-   * top.
-   */
+  /** The candidates that the search has yet to try, as (call, resulting state) pairs. The latest configuration's candidates are on top. */
   readonly stack = new IntList(1 << 8);
-  /** The open calls, sorted by the time of their completion. */
+  /** The open calls, sorted by completion time. */
   readonly #open: Int32Array;
   #openCount = 0;
   /**
-   * For each action: the number of the last `push` that met it (`#metIn`), and whether it was the action of a required call (2) or only of an
-   * optional one (1) (`#metAs`).
+   * For each action, `#metIn` holds the number of the last `push` that encountered it. `#metAs` is 2 if the action belonged to a required call, or 1
+   * if it belonged only to optional calls.
    */
   readonly #metIn: Int32Array;
   readonly #metAs: Int32Array;
@@ -51,7 +47,7 @@ export class Candidates {
     this.#metAs = new Int32Array(actions);
   }
 
-  /** Pushes the calls that the search can try next in its present configuration. The first one to try is on top. */
+  /** Pushes the calls that the search can try from its current configuration, with the first one to try on top. */
   push(unseenSince: number): void {
     const here = this.#here;
     const start = this.stack.length;
@@ -75,7 +71,7 @@ export class Candidates {
         for (const one of here.transitions.several(next)) this.#consider(call, one, must || overwrites, canWait);
       }
     }
-    // The new candidates are reversed, because the stack returns its last entry first.
+    // Reverse the new candidates, because the stack is last in, first out.
     this.stack.view().subarray(start).reverse();
   }
 
@@ -124,7 +120,8 @@ export class Candidates {
   }
 
   /**
-   * Whether any open call other than `except` can observe this state: the model allows the call there, and the call does more than overwrite the state.
+   * Whether any open call other than `except` can observe this state. A call can observe a state if it is legal in that state and does more than
+   * overwrite it.
    */
   #isSeen(state: number, except: number): boolean {
     const { overwrites, transitions, action } = this.#here;

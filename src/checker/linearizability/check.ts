@@ -20,28 +20,27 @@ import { inRecordedOrder } from './recorded-order.ts';
 import { linearizationFault } from './verify.ts';
 import { findWitness, type Refutation, type Witness } from './witness.ts';
 
-/** The default budget: 1 GB of memory, and no time limit. That decides most histories, and most machines can spare it. */
+/** The default budget: 1 GB of memory and no time limit. This is enough to decide most histories, and most machines can spare it. */
 const defaultBudget: Budget = { deadlineReached: () => false, memoryBytes: 1 << 30 };
 
-/** Maximum number of keys whose anomaly is described. The others are only counted. */
+/** The maximum number of keys whose anomalies are described in full. The rest are only counted. */
 const listedKeys = 10;
 
 export interface LinearizabilityOptions {
   readonly semantics?: Semantics;
-  /** The limits of the check. Each key may use all of the memory. */
+  /** Resource limits for the check. Each key may use the entire memory budget. */
   readonly budget?: Budget;
   /**
-   * Judges several keys in parallel. `looks` limits the search of each key: it is the maximum number of times that the search checks its budget,
-   * which it does every few hundred steps. Without this function, keys are judged one after another.
+   * Checks several keys in parallel. If omitted, keys are checked sequentially. `looks` limits each key's search to that many budget checks. A search
+   * checks its budget every few hundred steps.
    */
   readonly sideBySide?: (histories: readonly (readonly Operation[])[], looks: number) => readonly CheckerResult[];
 }
 
 /**
- * Checks linearizability: the operations on each key must take effect one at a time, each between its invocation and
- * its completion. An operation that never completed, or completed with `info`, may take effect at any later time, or
- * never. The result is exact. It is `unknown` only if the budget runs out or no operation succeeded. Throws a
- * UsageError if the history has operations that the model does not know.
+ * Checks linearizability: the operations on each key must take effect one at a time, each between its invocation and its completion. An operation
+ * that never completed, or completed with `info`, may take effect at any later time or not at all. The result is exact, and is `unknown` only if the
+ * budget runs out or no operation succeeded. Throws a UsageError if the history contains operations that the model does not support.
  */
 export function checkLinearizability(
   history: readonly Operation[],
@@ -97,22 +96,22 @@ function check(
   return { valid: true, reason, anomalies: [], stats };
 }
 
-/** The verdict about the calls on one key. */
+/** The verdict for the calls on one key. */
 type Judged =
   | { readonly kind: 'linearizable' }
-  /** The calls are not linearizable. `anomaly`: null if enough keys are described already. */
+  /** The calls are not linearizable. `anomaly` is null if enough keys have already been described. */
   | { readonly kind: 'broken'; readonly anomaly: Anomaly | null }
   | { readonly kind: 'undecided'; readonly reason: () => string };
 
 /**
- * The maximum length of the search for each key in each round, as a number of checks of the budget. A search checks its budget every few hundred
- * steps. The first round is short for all keys, because one broken key decides the verdict.
+ * The per-key search limit for each round, measured in budget checks. A search checks its budget every few hundred steps. The first round gives every
+ * key a short search, because a single non-linearizable key decides the verdict.
  */
 const rounds = [40, 2000, Number.POSITIVE_INFINITY];
 
 /**
- * Judges the parts of a history, such as its keys. After one part is found to be broken, the others are searched further only if there is a time
- * limit.
+ * Checks the parts of a history, such as its keys. Once one part is found to be non-linearizable, the search continues on the others only if there is
+ * a time limit.
  */
 function judgeParts(
   parts: readonly ObjectCalls[],
@@ -121,7 +120,7 @@ function judgeParts(
 ): readonly Judged[] {
   const judged: Judged[] = [];
   let listed = 0;
-  // Judges one part of the history. If the part is broken, it is explained at once, before searches of other parts use up the time.
+  // Checks one part of the history. A violation is explained immediately, before searches on other parts can exhaust the time budget.
   const judgedOf = (part: ObjectCalls, looks: number, problem = part.problem): Judged => {
     const result = decide(problem, withLooks(budget, looks));
     switch (result.kind) {
@@ -166,13 +165,13 @@ function witnessOf(part: ObjectCalls, refutation: Refutation, budget: Budget): W
   return findWitness(part.problem, contradiction ? { ...refutation, contradiction } : refutation, budget);
 }
 
-/** Turns the result of a separate check of one part into a verdict on that part. */
+/** Converts the result of a separately checked part into a verdict. */
 function byResult({ valid, reason, anomalies: [anomaly] }: CheckerResult): Judged {
   if (anomaly !== undefined) return { kind: 'broken', anomaly };
   return valid === true ? { kind: 'linearizable' } : { kind: 'undecided', reason: () => reason };
 }
 
-/** The operations of a part, in the order of the history. */
+/** Returns a part's operations in history order. */
 function historyOf({ pairs, failed }: ObjectCalls): readonly Operation[] {
   const operations = [...pairs, ...failed].flatMap(({ invocation, completion }) =>
     completion === null ? [invocation] : [invocation, completion],
@@ -180,7 +179,7 @@ function historyOf({ pairs, failed }: ObjectCalls): readonly Operation[] {
   return operations.sort((a, b) => a.index - b.index);
 }
 
-/** A model, whatever the types of its states and actions. */
+/** A model with its state and action types erased. */
 export interface AnyModel {
   readonly name: string;
   readonly aliases: readonly string[];
@@ -192,7 +191,7 @@ export interface AnyModel {
   readonly sequential: SequentialModel;
 }
 
-/** All models. If several know all operations of a history, the first one is assumed. */
+/** All built-in models. If several of them support every operation in a history, the first is chosen. */
 export const models: readonly AnyModel[] = [
   anyModel(register),
   anyModel(casRegister),
@@ -208,7 +207,7 @@ export const models: readonly AnyModel[] = [
   anyModel(set),
 ];
 
-/** Returns the model with this name or alias. Throws a UsageError that lists the known models if there is none. */
+/** Returns the model with this name or alias. If there is none, throws a UsageError listing the known models. */
 export function modelNamed(name: string): AnyModel {
   const model = models.find((candidate) => candidate.name === name || candidate.aliases.includes(name));
   if (model !== undefined) return model;
@@ -216,7 +215,7 @@ export function modelNamed(name: string): AnyModel {
   throw noSuchName('unknown-model', 'model', name, known);
 }
 
-/** Hides the types of a model's states and actions. */
+/** Erases a model's state and action types. */
 export function anyModel<State, Action>(model: SequentialModel<State, Action>): AnyModel {
   const { name, aliases = [], summary, functions, semantics = {} } = model;
   const isOurs = (operation: Operation): boolean =>

@@ -7,20 +7,20 @@ import { callOf, dropped, entryKindOf, freed, passed, Trail, used, usedThoughFre
 import { Transitions } from './transitions.ts';
 
 /**
- * The current position of a search: the completions that it has passed, the state of the object, and the open calls. Open calls are either required
- * (`must`) or optional (`may`). The trail records every change, so that the search can undo it.
+ * The current position of a search: the completions passed so far, the object's state, and the open calls. Each open call is either required (`must`)
+ * or optional (`may`). Every change is recorded on the trail so that the search can backtrack.
  *
- * When a call overwrites the state, required calls that are `blind` become optional: each of them can be taken to have happened just before the
- * overwrite. So the search need not guess the order of writes that nobody read.
+ * When a call overwrites the state, required `blind` calls become optional, because each can be assumed to have happened just before the overwrite.
+ * This saves the search from guessing the order of writes that were never read.
  */
 export class SearchConfiguration {
   readonly transitions: Transitions;
   readonly timeline: CallTimeline;
   readonly calls: readonly Call[];
-  /** For each call: 1 if the call certainly took effect. */
+  /** For each call, 1 if it definitely took effect. */
   readonly #required: Int32Array;
   /**
-   * `action` contains the number of each call's action. `observes`, `overwrites` and `isBlind` contain 1 if the action has that effect, otherwise 0.
+   * `action` holds each call's action number. `observes`, `overwrites` and `isBlind` hold 1 if the call's action has that effect, and 0 otherwise.
    */
   readonly action: Int32Array;
   readonly observes: Int32Array;
@@ -65,7 +65,7 @@ export class SearchConfiguration {
     this.#needs = needsOf(problem, this.transitions);
   }
 
-  /** Opens the first calls. This is not part of the constructor, because steps of the model may exceed the budget. */
+  /** Opens the initial calls. This is separate from the constructor because stepping the model may exceed the budget. */
   begin(): void {
     if (!this.atEnd) this.#open(0);
   }
@@ -82,7 +82,7 @@ export class SearchConfiguration {
     return this.transitions.bytes + this.#trail.bytes;
   }
 
-  /** Returns the open call that has this slot, which is its bit in the sets `must` and `may`. */
+  /** Returns the open call in this slot. A slot is the call's bit position in the `must` and `may` sets. */
   callIn(slot: number): number {
     return this.#callIn[slot] as number;
   }
@@ -109,7 +109,7 @@ export class SearchConfiguration {
     return false;
   }
 
-  /** Whether a call leaves a state that other calls still need, and that no later call can restore. */
+  /** Whether a call would replace a state that other calls still need and that no later call can restore. */
   strands(call: number, next: number): boolean {
     if (this.#needs === null || next === this.state) return false;
     return this.#needs.strandedBy(call, this.mustHappen(call), this.state);
@@ -122,8 +122,8 @@ export class SearchConfiguration {
   }
 
   /**
-   * Applies all open reads that the present state allows, because waiting cannot help them. Then advances to the next completion of a call that has
-   * not taken effect. Returns whether any read was applied.
+   * Applies every open read that is legal in the current state, since nothing is gained by deferring it. Then advances to the next completion whose
+   * call has not yet taken effect. Returns whether any read was applied.
    */
   settle(): boolean {
     let observed = this.#observe();
@@ -136,14 +136,17 @@ export class SearchConfiguration {
     return observed;
   }
 
-  /** Whether the next call to complete may have had no effect: it is optional, and no required call needs the state that it leads to. */
+  /**
+   * Whether the next call to complete can be treated as having no effect. It must be optional, and no required call may depend on its resulting
+   * state.
+   */
   get canLetGo(): boolean {
     const call = this.timeline.returns[this.position] as number;
     if (this.mustHappen(call)) return false;
     return this.#needs?.canDoWithout(call, this.state) ?? true;
   }
 
-  /** Decides that the next call to complete had no effect, and passes its completion. Returns whether any read was applied. */
+  /** Treats the next call to complete as having no effect, and advances past its completion. Returns whether any read was applied. */
   letGo(): boolean {
     const call = this.timeline.returns[this.position] as number;
     removeSlot(this.may, this.timeline.slot[call] as number);
@@ -153,7 +156,7 @@ export class SearchConfiguration {
     return this.settle() || observed;
   }
 
-  /** Undoes all changes that were made since the trail had this length. The caller must restore the state. */
+  /** Rolls back changes until the trail has the given length. The caller must restore the state. */
   undoTo(trailLength: number): void {
     while (this.#trail.length > trailLength) {
       const entry = this.#trail.pop();
@@ -162,7 +165,9 @@ export class SearchConfiguration {
     }
   }
 
-  /** Returns the calls in the order in which they took effect. Calls whose effect was overwritten at once stand just before the overwrite. */
+  /**
+   * Returns the calls in the order in which they took effect. Calls whose effect was immediately overwritten are placed just before the overwrite.
+   */
   order(): Int32Array {
     return this.#trail.order(this.calls.length);
   }
@@ -207,8 +212,8 @@ export class SearchConfiguration {
   }
 
   /**
-   * Opens the calls from number `first` on that were invoked before the next completion. Returns whether any of them
-   * was a read that the state allows.
+   * Opens the calls invoked before the next completion, starting at call number `first`. Returns whether any of them was a read that is legal in the
+   * current state.
    */
   #open(first: number): boolean {
     const { opened, slot } = this.timeline;

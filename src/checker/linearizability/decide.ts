@@ -5,16 +5,13 @@ import { decideByStretches } from './stretches.ts';
 import { linearizationFault } from './verify.ts';
 import { problemWith } from './weaken.ts';
 
-/**
- * The maximum length of the search that confirms a contradiction, as a number of checks of the budget. A search checks its budget every few hundred
- * steps.
- */
+/** The limit on the search that confirms a contradiction, measured in budget checks. A search checks its budget every few hundred steps. */
 const looksPerCheck = 200;
 
 /**
- * Decides whether a problem is linearizable. The fast algorithm of the model comes first, if it has one, then `decideByStretches` if few calls
- * overlap, and then a search. The result of the fast algorithm is always checked: an order is replayed, and a contradiction is confirmed by a search
- * through its few calls.
+ * Decides whether a problem is linearizable. Tries the model's fast algorithm first, if it has one, then `decideByStretches` if few calls overlap,
+ * and finally a full search. The fast algorithm's result is always verified: an order is replayed, and a contradiction is confirmed by searching the
+ * few calls involved.
  */
 export function decide(problem: Problem, budget: Budget): LinearizationResult {
   return withinBudget(
@@ -24,7 +21,8 @@ export function decide(problem: Problem, budget: Budget): LinearizationResult {
 }
 
 /**
- * Decides a problem by the fast algorithm of its model. Null if the model has none, or if the result could not be confirmed. Throws BudgetExceeded.
+ * Decides a problem with the model's fast algorithm. Returns null if the model has none or if the result could not be confirmed. May throw
+ * BudgetExceeded.
  */
 function decideQuickly(problem: Problem, budget: Budget): LinearizationResult | null {
   const look = untilDeadline(budget, () => {});
@@ -39,7 +37,7 @@ function decideQuickly(problem: Problem, budget: Budget): LinearizationResult | 
   return contradiction && { kind: 'not-linearizable', explained: 0, contradiction };
 }
 
-/** Searches for an order that explains these few calls. If there is none, the contradiction is real and the calls are returned; otherwise null. */
+/** Confirms a contradiction by searching for an order that explains its calls. Returns the calls if no such order exists, and null otherwise. */
 function confirmed({ model, initial }: Problem, items: readonly Item[], budget: Budget): readonly Item[] | null {
   const result = search(problemWith(model, initial, items), withLooks(budget, looksPerCheck));
   return result.kind === 'not-linearizable' ? items : null;

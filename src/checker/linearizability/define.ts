@@ -9,30 +9,30 @@ export interface Done {
   readonly f: string;
   /** The value with which the operation was invoked. */
   readonly asked: unknown;
-  /** The returned value. Undefined if the operation never returned, so that it may have found anything. */
+  /** The returned value. Undefined if the operation never returned, in which case any result is possible. */
   readonly found: unknown;
 }
 
-/** A user's own object: its initial state and the effect of each operation. */
+/** A user-defined model of an object: its initial state and the effect of each operation. */
 export interface ModelDefinition<State> {
   readonly name: string;
   readonly summary?: string;
   readonly functions: readonly string[];
-  /** Operations that change nothing. If one never returned, it is ignored. */
+  /** The names of the read-only operations. Reads that never returned are ignored. */
   readonly reads?: readonly string[];
   readonly initial: State;
   /** Returns the next state, or undefined if the operation cannot have this result in `state`. Must not modify `state`. */
   step(state: State, done: Done): State | undefined;
-  /** Names the part of the state that an operation concerns. Each part is judged separately. */
+  /** Returns the name of the partition of the state that an operation accesses. Each partition is checked separately. */
   partition?(f: string, asked: unknown): string;
-  /** A text that is equal for equal states only. The default is the state as JSON with sorted keys. */
+  /** Returns a string that uniquely identifies a state. Defaults to the state's JSON with sorted keys. */
   stateKey?(state: State): string;
   describeState?(state: State): string;
 }
 
 /**
- * Makes a model from a definition. Failed operations count as operations without effect. Throws a UsageError
- * `bad-model` during the check if `step` turns out not to be a pure function.
+ * Creates a model from a definition. Failed operations are assumed to have no effect. If `step` turns out not to be a pure function, the check throws
+ * a `bad-model` UsageError.
  */
 export function defineModel<State>(definition: ModelDefinition<State>): AnyModel {
   const { name, summary = 'a model of your own', functions, reads = [], initial, partition } = definition;
@@ -86,7 +86,7 @@ function briefOf({ f, asked }: Done): string {
   return asked === null || asked === undefined ? f : `${f} of ${cutInTheMiddle(textOf(asked))}`;
 }
 
-/** Returns the function `step` with checks that it is a pure function. A search remembers results, so each case is checked only once. */
+/** Wraps `step` with checks that it is a pure function. The search memoizes results, so each case is checked only once. */
 function checkedStep<State>(
   { name, step }: ModelDefinition<State>,
   stateKey: (state: State) => string,

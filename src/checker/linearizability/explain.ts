@@ -7,7 +7,7 @@ import { none, numberOf, stateFound, toldOrder, writersOf } from './told-order.t
 import { textOf } from './values.ts';
 import type { Witness } from './witness.ts';
 
-/** Describes why a part of the history is not linearizable, with the operations that prove it. */
+/** Explains why part of a history is not linearizable, citing the operations that prove it. */
 export function anomalyOf(part: ObjectCalls, witness: Witness): Anomaly {
   const { model, calls, initial } = witness.problem;
   const pairOf = (place: number): Pair => part.pairs[witness.numbers[place] as number] as Pair;
@@ -40,7 +40,7 @@ export function anomalyOf(part: ObjectCalls, witness: Witness): Anomaly {
 
 const cutShort = ' (Fewer operations may show it: the search for them was cut short.)';
 
-/** Returns a failed operation that would have produced the value that a call found, if no other operation explains the value. */
+/** Returns a failed operation that would have written the value that a call observed, provided no other operation explains that value. */
 function failedSource(part: ObjectCalls, call: Pair): Pair | undefined {
   const { pairs, failed, problem } = part;
   const value = call.completion?.type === 'ok' ? call.completion.value : undefined;
@@ -57,7 +57,7 @@ function failedSource(part: ObjectCalls, call: Pair): Pair | undefined {
   });
 }
 
-/** Returns the value that an operation gives to the object. */
+/** Returns the value that an operation writes. */
 function givenBy({ f, value }: Operation): unknown {
   return f === 'cas' && Array.isArray(value) ? value[1] : value;
 }
@@ -67,15 +67,15 @@ function failureInWords(pair: Pair): string {
   return `The ${f} of ${textOf(givenBy(pair.invocation))} by process ${process} had failed (operation ${numberOf(pair)}).`;
 }
 
-/** Maximum number of operations that a sentence lists. Beyond that it states their number. */
+/** The maximum number of operations listed in a message. If there are more, the message only gives a count. */
 const mostNamed = 6;
 
-/** The key of an object in a sentence, such as ` on "x"`; empty without keys. */
+/** Formats an object's key for use in a message, such as ` on "x"`. Returns an empty string if there is no key. */
 export function onKey({ key }: { readonly key: ObjectCalls['key'] }): string {
   return key === undefined ? '' : ` on ${textOf(key)}`;
 }
 
-/** Describes how far a search came: `the first 4312 operations on "x" are linearizable; ...`. */
+/** Describes how far a search got: `the first 4312 operations on "x" are linearizable; ...`. */
 export function searchProgress(part: ObjectCalls, explained: number): string {
   const { calls } = part.problem;
   const ends = Float64Array.from(calls, ({ completed }) => completed)
@@ -101,17 +101,17 @@ export function searchProgress(part: ObjectCalls, explained: number): string {
 }
 
 /**
- * The source of a value that was read. `pair` is the operation that wrote the value. It is null if the value was there at first, or if no source is
- * known (`isKnown` is false).
+ * The source of a value that was read. `pair` is the operation that wrote the value. It is null for the initial value, and also if the source is
+ * unknown (`isKnown` is false).
  */
 interface Origin {
   readonly isKnown: boolean;
   readonly pair: Pair | null;
-  /** Whether no other operation can be the source of the value. */
+  /** Whether `pair` is the only possible source of the value. */
   readonly isOnly: boolean;
 }
 
-/** Finds out which operation wrote the value that a call read. Returns null if the call changed the object, or saw only part of the state. */
+/** Determines which operation wrote the value that a call read. Returns null if the call modified the object or observed only part of its state. */
 function originOf(part: ObjectCalls, reader: number): Origin | null {
   const { model, initial, calls } = part.problem;
   const seen = stateFound(model, calls[reader]?.action);
@@ -151,7 +151,7 @@ function sentenceOf(part: ObjectCalls, witness: Witness, required: readonly numb
     named.length <= mostNamed
       ? enumeration(named)
       : `the ${named.length} operations with it (from ${indices[0]} to ${indices.at(-1)})`;
-  // `hasPlace`: the unexplained call could happen, but then another call could not.
+  // The unexplained call can be placed in the order, but only by making another call impossible.
   if (witness.hasPlace)
     return `${subject}, ${origin === null ? 'which no order explains' : 'but no order explains that'} together with ${given}.`;
   const then = statesInWords(witness);
@@ -170,7 +170,7 @@ function originInWords(origin: Origin | null, reader: Pair): string {
   return `, which ${clientOf(pair)}${isOnly ? '' : ', among others,'} ${did} (operation ${numberOf(pair)})`;
 }
 
-/** The time of an operation in a sentence, such as ` at 68.612 s`; empty without times. */
+/** Formats an operation's time for use in a message, such as ` at 68.612 s`. Returns an empty string if there is no timestamp. */
 function momentOf(operation: Operation | null): string {
   return operation?.time === undefined ? '' : ` at ${(operation.time / 1e9).toFixed(3)} s`;
 }

@@ -6,8 +6,8 @@ import { textOf } from './values.ts';
 import type { Witness } from './witness.ts';
 
 /**
- * Returns the first two acquires that show two owners of a lock at the same time. The value of an operation names its owner; without a value, the
- * process is the owner. Returns undefined if there are no such acquires, or if an owner releases a lock that another one acquired.
+ * Returns the first pair of acquires that show two owners holding a lock at the same time. The owner is the operation's value, or its process if it
+ * has no value. Returns undefined if there is no such pair, or if one owner releases a lock that another acquired.
  */
 export function twoHolders({ problem, pairs }: ObjectCalls): readonly Item[] | undefined {
   if (problem.model.name !== mutex.name) return undefined;
@@ -34,8 +34,8 @@ export function twoHolders({ problem, pairs }: ObjectCalls): readonly Item[] | u
 }
 
 /**
- * Describes two owners of one lock: `n3 gave k10 to owner-137 at 68.6 s, though owner-135 had it since 62.5 s.` Null
- * unless the contradiction consists of two acquires.
+ * Describes two simultaneous owners of a lock: `n3 gave k10 to owner-137 at 68.6 s, though owner-135 had it since 62.5 s.` Returns null unless the
+ * contradiction consists of two acquires.
  */
 export function twoHoldersInWords(
   { key, pairs }: ObjectCalls,
@@ -51,7 +51,7 @@ export function twoHoldersInWords(
     node === undefined ? `${key ?? 'The lock'} went to ${next}` : `${node} gave ${key ?? 'the lock'} to ${next}`;
   const [since, at] = [first.completion?.time, second.completion?.time];
   if (since === undefined || at === undefined) return `${given}, though ${holder} had it.`;
-  // Returns a time in seconds. It has milliseconds if the two times are so close that they would otherwise look equal.
+  // Formats a time in seconds. Uses millisecond precision if the two times would otherwise look equal.
   const seconds = (ns: number): string => `${(ns / 1e9).toFixed(at - since < 1e8 ? 3 : 1)} s`;
   return `${given} at ${seconds(at)}, though ${holder} had it since ${seconds(since)}.`;
 }

@@ -4,17 +4,17 @@ const chunkEntries = 1 << 8;
 const headWords = 3;
 
 /**
- * Remembers the configurations that a search has visited. A configuration consists of the position, the state, and the sets of required and optional
- * open calls. If two of them differ only in their optional calls, and one has all optional calls of the other, it covers the other: when it leads to
- * no solution, neither does the other.
+ * Records the configurations that a search has visited. A configuration consists of the position, the state, and the sets of required and optional
+ * open calls. Configuration A covers configuration B if they differ only in their optional calls and A's are a superset of B's. If A leads to no
+ * solution, neither does B.
  */
 export class Memo {
   readonly #setWords: number;
   readonly #entryWords: number;
   readonly #chunks: Int32Array[] = [];
   /**
-   * A hash table of configurations. Each entry is the start of a linked list: the number of its first configuration plus 1, or 0. The hash leaves
-   * out the optional calls.
+   * A hash table of configurations. Each bucket holds the head of a linked list, encoded as the configuration's number plus 1, or 0 if the bucket is
+   * empty. The hash does not include the optional calls.
    */
   #table = new Int32Array(1 << 8);
   #entries = 0;
@@ -29,7 +29,7 @@ export class Memo {
     return this.#entries;
   }
 
-  /** Memory in bytes, including what the table needs while it grows. */
+  /** Memory usage in bytes, including the extra space needed while the table is resized. */
   get bytes(): number {
     return this.#chunks.length * chunkEntries * this.#entryWords * 4 + this.#table.length * 12;
   }
@@ -109,7 +109,7 @@ export class Memo {
   }
 }
 
-/** Returns the hash of a configuration. Uses the mixing function of MurmurHash3 for 32-bit words. */
+/** Hashes a configuration with the 32-bit MurmurHash3 mixing function. */
 function hashOf(position: number, state: number, must: Int32Array): number {
   let hash = mix(mix(0x9747b28c, position), state);
   for (let word = 0; word < must.length; word++) hash = mix(hash, must[word] as number);

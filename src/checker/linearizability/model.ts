@@ -2,70 +2,71 @@ import { isRecord } from '../../base/value-checks.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
 
 /**
- * A sequential object: its states and the effect of each operation. A history is linearizable if its operations fit
- * this object in some order, each taking effect between its invocation and its completion.
+ * The specification of a sequential object: its states and the effect of each operation. A history is linearizable if its operations can be put in an
+ * order that is legal for this object, with each taking effect between its invocation and its completion.
  *
- * All functions are pure. An `Action` is an operation with its result. A `State` is never modified.
+ * All functions are pure. An `Action` is an operation together with its result. A `State` is immutable.
  */
 export interface SequentialModel<State = unknown, Action = unknown> {
   readonly name: string;
-  /** Other names by which users can select the model. */
+  /** Alternative names that users can use to select the model. */
   readonly aliases?: readonly string[];
   readonly summary: string;
-  /** Names of the operations that the model knows. */
+  /** The names of the operations that the model supports. */
   readonly functions: readonly string[];
-  /** Default conventions for histories of this model, in any file format. Users can override them. */
+  /** The default semantics for this model's histories, regardless of file format. Users can override them. */
   readonly semantics?: Partial<Semantics>;
-  /** Replaces operations whose meaning depends on other operations of the history, and returns all operations. */
+  /** Rewrites operations whose meaning depends on other operations in the history. Returns the full list of operations. */
   asMeant?(pairs: readonly Pair[]): readonly Pair[];
-  /** The state before the first operation. Throws a BadOperation for an initial value that the object cannot have. */
+  /** Returns the state before the first operation. Throws a BadOperation if the initial value is invalid for this object. */
   initial(semantics: Semantics): State;
   /**
-   * The action of an operation and its result. Null if the operation proves nothing: it failed, or is a read that never returned. Only completions
-   * with `ok` or `fail` count. Throws a BadOperation if the model does not accept the operation.
+   * Converts an operation and its result to an action. Returns null if the operation carries no information, because it failed or is a read that
+   * never returned. Only `ok` and `fail` completions count as results. Throws a BadOperation if the model does not accept the operation.
    */
   action(pair: Pair, semantics: Semantics): Action | null;
-  /** Whether the completion of an operation tells its effect. If not, the operation counts as one that never returned. */
+  /** Whether an operation's completion reveals its effect. If not, the operation is treated as if it never returned. */
   tells?(invocation: Operation, completion: Operation): boolean;
   /**
-   * Whether an operation fits this model. This distinguishes models whose operations have the same names. By default, every operation with a known
-   * name fits.
+   * Whether an operation belongs to this model. Used to distinguish models that share operation names. By default, any operation with a known name is
+   * accepted.
    */
   suits?(operation: Operation): boolean;
   /**
-   * Returns a function that names the part of the state an operation concerns, so that each part can be judged
-   * separately. Null if the operations may affect each other.
+   * Returns a function that maps each operation to the name of the state partition it accesses, so that partitions can be checked separately. Returns
+   * null if the operations may affect each other.
    */
   partition?(pairs: readonly Pair[]): ((pair: Pair) => string) | null;
-  /** The possible next states. Empty if the action cannot happen in this state. */
+  /** Returns the possible next states, or an empty list if the action is illegal in this state. */
   step(state: State, action: Action): readonly State[];
-  /** A text that is equal for equal states only. A search remembers states by it. */
+  /** Returns a string that uniquely identifies a state. The search uses it for memoization. */
   stateKey(state: State): string;
-  /** A text that is equal for interchangeable actions only. */
+  /** Returns a key for an action. Two actions may share a key only if they are interchangeable. */
   actionKey(action: Action): string;
   effect(action: Action): ActionEffect;
-  /** Returns the same action with an unknown result, for an operation that never returned. Returns null if the action then has no effect. */
+  /** Returns the same action with an unknown result, for an operation that never returned. Returns null if such an action would have no effect. */
   pending(action: Action): Action | null;
   /**
-   * Returns the only state in which an action can happen (`from`) and the state that it leads to (`to`). `from` is null if the action can happen in
-   * any state, and `to` is null if it changes nothing. A model may define this only if it holds for all its actions.
+   * Returns the only state in which an action is legal (`from`) and the resulting state (`to`). `from` is null if the action is legal in any state,
+   * and `to` is null if the action changes nothing. A model may define this method only if all of its actions can be described this way.
    */
   ends?(action: Action): { readonly from: State | null; readonly to: State | null };
-  /** Whether a read can still return its result after this state, if nothing overwrites the state in between. Returns true if in doubt. */
+  /**
+   * Whether a later read could still return its result, starting from this state and assuming no intervening overwrite. Returns true when in doubt.
+   */
   precedes?(state: State, action: Action): boolean;
   /**
-   * Replaces the actions of a problem by simpler ones, without changing whether the calls are linearizable. Returns null if nothing can be
-   * simplified.
+   * Replaces a problem's actions with simpler ones, without affecting whether the calls are linearizable. Returns null if nothing can be simplified.
    */
   reduce?(calls: readonly Call<Action>[], initial: State): Reduced<State, Action> | null;
   /**
-   * Decides some problems by a fast algorithm. Returns null for all others. The result is checked, so it may be wrong. The algorithm must call
-   * `look` regularly, which throws when the time is up.
+   * Tries to decide a problem with a fast algorithm. Returns null if the algorithm does not apply. The caller verifies the result, so it is allowed
+   * to be wrong. The algorithm must call `look` periodically; `look` throws when time runs out.
    */
   decide?(problem: Problem<State, Action>, look?: Look): Decision<Action> | null;
   /**
-   * A state that stands for an unknown state: every action that can happen in some state can happen here. If calls cannot be explained from this
-   * state, they alone prove the contradiction, whatever came before them.
+   * A wildcard for an unknown state. Any action that is legal in some state is legal in this one. If a set of calls cannot be explained starting from
+   * this state, those calls are a contradiction regardless of what preceded them.
    */
   readonly anything?: State;
   describeState(state: State): string;
@@ -73,65 +74,67 @@ export interface SequentialModel<State = unknown, Action = unknown> {
 }
 
 /**
- * The assumptions of the search about an action:
+ * The assumptions that the search may make about an action:
  * - `observe` never changes the state.
  * - `update` may depend on the state and change it in any way.
- * - `blind` can happen in every state.
- * - `overwrite` can happen in every state and always leads to the same state.
+ * - `blind` is legal in every state.
+ * - `overwrite` is legal in every state and always results in the same state.
  */
 export type ActionEffect = 'observe' | 'update' | 'blind' | 'overwrite';
 
 export type Look = () => void;
 
-/** Conventions that differ between sources of histories. */
+/** Conventions that vary depending on where a history came from. */
 export interface Semantics {
-  /** The initial value of every object, or a record with an initial value for each key. The model's default if undefined. */
+  /** A single initial value for all objects, or a record that maps each key to its initial value. If undefined, the model's default is used. */
   readonly initial?: unknown;
-  /** The meaning of a read that returned nil: the object has no value (`absent`), or the result is `unknown`. */
+  /** How to interpret a read that returned nil: either the object has no value (`absent`), or the result is `unknown`. */
   readonly nilRead: 'absent' | 'unknown';
   /**
-   * The meaning of a failed cas: `value-differed` if it found another value, unless its error is not `cas-mismatch`;
-   * `never-happened` if it proves nothing.
+   * How to interpret a failed cas. With `value-differed`, the cas found a different value, unless it reports an error other than `cas-mismatch`. With
+   * `never-happened`, a failed cas carries no information.
    */
   readonly failedCas: 'value-differed' | 'never-happened';
 }
 
 /**
- * The initial value of a key. If the operations have keys, a record holds the value of each key; otherwise the record
- * is the value.
+ * Returns a key's initial value. If the operations have keys, a record is treated as a map from keys to initial values. Otherwise, the record itself
+ * is the initial value.
  */
 export function initialAt(initial: unknown, key: Operation['key']): unknown {
   if (key === undefined || !isRecord(initial)) return initial;
   return Object.hasOwn(initial, `${key}`) ? initial[`${key}`] : undefined;
 }
 
-/** The conventions of our own histories: `null` means no value, and `cas-mismatch` means that a cas found another value. */
+/** The conventions used by our own histories: `null` means no value, and `cas-mismatch` means that a cas found a different value. */
 export const defaultSemantics: Semantics = { nilRead: 'absent', failedCas: 'value-differed' };
 
 /** An action that takes effect once, after `invoked` and before `completed`. */
 export interface Call<Action = unknown> {
   readonly action: Action;
-  /** The indices of the call's invocation and completion in the history. `completed` is Infinity if the call never completed. */
+  /** The history indices of the call's invocation and completion. `completed` is Infinity if the call never completed. */
   readonly invoked: number;
   readonly completed: number;
-  /** Whether the call certainly took effect. Otherwise it is optional. */
+  /** Whether the call definitely took effect. If not, the call is optional. */
   readonly required: boolean;
 }
 
 export interface Problem<State = unknown, Action = unknown> {
   readonly model: SequentialModel<State, Action>;
   readonly initial: State;
-  /** The calls, sorted by the time of their invocations. */
+  /** The calls, sorted by invocation time. */
   readonly calls: readonly Call<Action>[];
 }
 
 export interface Reduced<State = unknown, Action = unknown> {
   readonly initial: State;
-  /** The simplified action of each call. Null for calls that do not matter. */
+  /** Each call's simplified action, or null if the call is irrelevant. */
   readonly actions: readonly (Action | null)[];
 }
 
-/** A call of a problem, or a weakened form of the call that demands less. If weakened calls contradict each other, so do the original ones. */
+/**
+ * A call from a problem, possibly weakened so that it imposes fewer constraints. If the weakened calls contradict each other, so do the originals.
+ */
 export interface Item<Action = unknown> {
   /** The number of the original call in its problem. */
   readonly number: number;
@@ -139,81 +142,84 @@ export interface Item<Action = unknown> {
 }
 
 /**
- * The result of the fast algorithm of a model: an order of call numbers that explains the problem, or a few calls that no order explains. If a few
- * calls cannot be explained, neither can the whole problem.
+ * The result of a model's fast algorithm: either an order of call numbers that explains the problem, or a small set of calls that no order explains.
+ * If that set cannot be explained, neither can the whole problem.
  */
 export type Decision<Action = unknown> =
   | { readonly kind: 'linearizable'; readonly order: ArrayLike<number> }
   | { readonly kind: 'contradiction'; readonly items: readonly Item<Action>[] };
 
-/** An action in words: its name (`read`), its outcome (`returned 1`), and both in short (`read of 1`). */
+/** A human-readable description of an action: its name (`read`), its outcome (`returned 1`), and a short form that combines both (`read of 1`). */
 export interface Description {
   readonly name: string;
   readonly outcome: string;
   readonly brief: string;
 }
 
-/** An operation that the model does not accept. The caller adds which operation it was. */
+/** Thrown when the model does not accept an operation. The caller is responsible for identifying the operation in the error. */
 export class BadOperation extends Error {
   override readonly name = 'BadOperation';
 }
 
-/** An operation on a register, with its result. Values are texts made by `textOf`. */
+/** A register operation and its result. Values are strings produced by `textOf`. */
 export type RegisterAction =
   | { readonly f: 'read'; readonly value: string }
   | { readonly f: 'write'; readonly value: string }
   | { readonly f: 'cas'; readonly from: string; readonly to: string }
-  /** A cas that found another value than `from`. */
+  /** A cas that found a value other than `from`. */
   | { readonly f: 'differs'; readonly from: string; readonly to: string };
 
 /** An operation on a queue, a stack or a priority queue. */
 export type ContainerAction =
   | { readonly f: 'insert'; readonly value: string }
   | { readonly f: 'remove'; readonly value: string }
-  /** A removal that found nothing. */
+  /** A removal that found the container empty. */
   | { readonly f: 'empty' }
-  /** A removal with unknown result. It may have found nothing. */
+  /** A removal with an unknown result. The container may have been empty. */
   | { readonly f: 'take' };
 
 export type ContainerProblem = Problem<unknown, ContainerAction>;
 
 export type SetAction =
-  /** `changed`: whether an add found the element missing, or a remove found it there. Null if unknown. */
+  /** `changed` is true if the operation modified the set, false if it did not, and null if that is unknown. */
   | { readonly f: 'add' | 'remove'; readonly element: string; readonly changed: boolean | null }
   | { readonly f: 'contains'; readonly element: string; readonly found: boolean }
-  /** `total`: number of elements that it returned. `elements` may leave some of them out. */
+  /** `total` is the number of elements that the read returned. `elements` may be only a subset of them. */
   | { readonly f: 'read'; readonly elements: readonly string[]; readonly total: number };
 
 export type LogAction =
   | { readonly f: 'append'; readonly value: string }
   /**
-   * `text`: the values in one text (`textOfList`). `total`: number of values that it returned. `values` may leave some
-   * of them out.
+   * `text` is `values` joined into one string by `textOfList`. `total` is the number of values that the read returned. `values` may be only a subset
+   * of them.
    */
   | { readonly f: 'read'; readonly values: readonly string[]; readonly text: string; readonly total: number };
 
-/** Returns the action for a read of a log that is reduced to some of the log's values. */
+/** Creates the action for a log read. `values` may be a subset of the `total` values that the read returned. */
 export function logReadOf(values: readonly string[], total: number): LogAction & { readonly f: 'read' } {
   return { f: 'read', values, text: textOfList(values), total };
 }
 
-/** The values in one text, each after a comma. Texts of values are quoted, so this is unambiguous. */
+/** Joins the values into one string, prefixing each with a comma. This is unambiguous because string values are quoted. */
 function textOfList(values: readonly string[]): string {
   return values.length === 0 ? '' : `,${values.join(',')}`;
 }
 
-/** Whether a write may have been refused: the client answered `false`, which can mean this. */
+/** Whether a write may have been refused. The client returned `false`, which can indicate a refusal. */
 export function isDoubtful(invocation: Operation, completion: Operation): boolean {
   return completion.value === false && invocation.value !== false;
 }
 
-/** Whether an operation succeeded but did nothing, according to its result: some clients then return `false` or, like Redis, 0. */
+/**
+ * Whether an operation completed with `ok` but its result shows that it did nothing. Some clients signal this by returning `false` or, as Redis does,
+ * 0.
+ */
 export function wasRefused({ invocation, completion }: Pair): boolean {
   if (completion?.type !== 'ok' || completion.value === invocation.value) return false;
   return completion.value === false || completion.value === 0;
 }
 
-/** `cas` if the cas may have changed the value, `differs` if it found another value, and null if its result proves nothing. */
+/** Returns `cas` if the cas may have changed the value, `differs` if it found a different value, and null if its result carries no information. */
 export function effectOfCas(pair: Pair, { failedCas }: Semantics): 'cas' | 'differs' | null {
   const { completion } = pair;
   if (wasRefused(pair)) return 'differs';

@@ -1,11 +1,11 @@
 import type { Problem } from './model.ts';
 import { none, type Transitions } from './transitions.ts';
 
-/** For each state of the object, counts the required calls that still need the state and the calls that can still lead to it. */
+/** Tracks two counts for each object state: the required calls that still need that state, and the calls that can still produce it. */
 export class Needs {
   /**
-   * `#from` contains the state that each call needs, if the call is required. `#to` contains the state that the call leads to. Both contain `none`
-   * if there is no such state.
+   * `#from` holds the state that each required call needs. `#to` holds the state that each call produces. An entry is `none` if there is no such
+   * state.
    */
   readonly #from: Int32Array;
   readonly #to: Int32Array;
@@ -28,24 +28,27 @@ export class Needs {
     if (to !== none) this.#given[to] = (this.#given[to] as number) + change;
   }
 
-  /** Whether a call that leaves the present state makes other calls impossible: they need this state, and no later call can restore it. */
+  /**
+   * Whether moving away from the current state with this call would strand other calls. They are stranded if they need this state and no later call
+   * can restore it.
+   */
   strandedBy(call: number, mustHappen: boolean, state: number): boolean {
     if (this.#given[state] !== 0) return false;
     const ownNeed = mustHappen && this.#from[call] === state ? 1 : 0;
     return (this.#needed[state] as number) > ownNeed;
   }
 
-  /** Whether a call may have had no effect: no required call depends on the state that it leads to. */
+  /** Whether a call can be treated as having no effect, because no required call depends on it to produce a state. */
   canDoWithout(call: number, state: number): boolean {
     const to = this.#to[call] as number;
     return to === none || to === state || this.#needed[to] === 0 || (this.#given[to] as number) > 1;
   }
 }
 
-/** Counts the states that the calls of a problem need. Returns null if the model does not define which states its actions need. */
+/** Counts the states that a problem's calls need. Returns null if the model does not define which states its actions need. */
 export function needsOf({ model, initial, calls }: Problem, transitions: Transitions): Needs | null {
   const { anything } = model;
-  // The counts are useless if the initial state is unknown (`anything`), because any action can happen in it.
+  // The counts are useless if the initial state is unknown (`anything`), because every action is legal in that state.
   if (model.ends === undefined) return null;
   if (anything !== undefined && model.stateKey(initial) === model.stateKey(anything)) return null;
   const from = new Int32Array(calls.length).fill(none);

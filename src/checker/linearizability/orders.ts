@@ -1,20 +1,20 @@
 import { type Budget, untilDeadline, withinBudget } from '../budget.ts';
 import type { Call, Problem } from './model.ts';
 
-/** A call that took effect, as its index in the problem, and the state after it. */
+/** One step of an order: the index of the call that took effect, and the resulting state. */
 export interface OrderStep {
   readonly place: number;
   readonly state: unknown;
 }
 
-/** An order of some calls that cannot be continued: the model allows none of the calls that would have to come next. */
+/** An order of some of the calls that cannot be extended, because the model allows none of the calls that would have to come next. */
 export interface PartialOrder {
   readonly steps: readonly OrderStep[];
-  /** The indices of the required calls that could come next by their times, but that the last state does not allow. */
+  /** The indices of the required calls that real-time order allows to come next, but that are illegal in the last state. */
   readonly stuck: readonly number[];
 }
 
-/** The maximum number of calls for which orders are searched. Nobody would read an explanation with more calls. */
+/** The maximum number of calls for which orders are enumerated. An explanation with more calls would be unreadable. */
 const mostCalls = 100;
 const mostConfigurations = 5000;
 
@@ -24,7 +24,7 @@ interface Configuration {
   readonly left: readonly number[];
   readonly state: unknown;
   readonly path: Path | null;
-  /** The number of calls that have taken effect (`length`), and the number of required ones among them (`required`). */
+  /** `length` is the number of calls that have taken effect. `required` is how many of those were required. */
   readonly length: number;
   readonly required: number;
 }
@@ -34,8 +34,8 @@ interface Path extends OrderStep {
 }
 
 /**
- * Returns the orders that explain the most calls, the shortest first. There is one for each final state. Returns null if there are too many calls or
- * the budget runs out.
+ * Returns the orders that explain the most calls, one per final state, shortest first. Returns null if there are too many calls or the budget runs
+ * out.
  */
 export function longestOrders(problem: Problem, budget: Budget): readonly PartialOrder[] | null {
   const { calls, model } = problem;
@@ -57,8 +57,8 @@ export function longestOrders(problem: Problem, budget: Budget): readonly Partia
 }
 
 /**
- * Returns all states that are possible while the call `unplaced` is under way. Tries every order of the other calls. The call must be the last to
- * complete. Returns null if there are too many calls or the budget runs out.
+ * Returns every state that is possible while the `unplaced` call is in progress, by trying all orders of the other calls. `unplaced` must be the last
+ * call to complete. Returns null if there are too many calls or the budget runs out.
  */
 export function statesDuring(problem: Problem, unplaced: number, budget: Budget): readonly unknown[] | null {
   const { calls, model } = problem;
@@ -71,7 +71,9 @@ export function statesDuring(problem: Problem, unplaced: number, budget: Budget)
   return isComplete ? [...found.values()] : null;
 }
 
-/** Visits every configuration that these calls can lead to, in any order that their times allow. Returns whether the budget was sufficient. */
+/**
+ * Visits every configuration reachable by applying these calls in an order consistent with real time. Returns whether it finished within the budget.
+ */
 function explore(
   { model, initial, calls }: Problem,
   places: readonly number[],
@@ -95,7 +97,7 @@ function explore(
         if (firstEnd < invoked) continue;
         const following = step(here.state, action);
         if (following.length === 0) continue;
-        // The calls that can still take effect. An optional call is left out once it has completed, because it can no longer take effect.
+        // The calls that can still take effect. This excludes optional calls that have already completed.
         const left = here.left.filter((other) => other !== place && (calls[other] as Call).completed > invoked);
         const counts = { length: here.length + 1, required: here.required + (required ? 1 : 0) };
         for (const state of following)
@@ -113,7 +115,7 @@ function stepsOf(last: Path | null): OrderStep[] {
   return steps.reverse();
 }
 
-/** Returns the time of the earliest completion of a required call. */
+/** Returns the earliest completion time among the required calls. */
 function firstEndOf(calls: readonly Call[], places: readonly number[]): number {
   let first = Number.POSITIVE_INFINITY;
   for (const place of places) {

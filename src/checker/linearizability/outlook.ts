@@ -2,16 +2,16 @@ import type { SearchConfiguration } from './configuration.ts';
 import type { Call } from './model.ts';
 
 /**
- * Lets the search turn back early in models whose states only grow until something overwrites them, such as logs. If a required read must happen
- * before anything can overwrite or shrink the state, the present state must be able to grow into the state that the read returned. Otherwise no
- * order of the remaining calls is possible.
+ * Lets the search backtrack early for models whose state only grows until it is overwritten, such as logs. If a required read must happen before
+ * anything can overwrite or shrink the state, the current state must be able to grow into the one that the read returned. If it cannot, no order of
+ * the remaining calls is valid.
  */
 export class Outlook {
   readonly #here: SearchConfiguration;
   readonly #precedes: ((state: unknown, action: unknown) => boolean) | undefined;
   /**
-   * For each call: the next call that may shrink the state (`#nextOverwriting`), and the next required read (`#nextObserving`). Both can be the call
-   * itself.
+   * For each call, `#nextOverwriting` holds the next call that may shrink the state, and `#nextObserving` holds the next required read. Either may be
+   * the call itself.
    */
   readonly #nextOverwriting: Int32Array;
   readonly #nextObserving: Int32Array;
@@ -33,12 +33,12 @@ export class Outlook {
     }
   }
 
-  /** Whether the model defines `precedes`, which is necessary to look ahead. */
+  /** Whether the model defines `precedes`, which lookahead requires. */
   get looksAhead(): boolean {
     return this.#precedes !== undefined;
   }
 
-  /** Prepares `isHopeless` for the present configuration. The first `count` entries of `open` are the open calls. */
+  /** Prepares `isHopeless` for the current configuration. The first `count` entries of `open` are the open calls. */
   lookFrom(open: Int32Array, count: number): void {
     const here = this.#here;
     this.#onlyShrinking = -1;
@@ -55,14 +55,16 @@ export class Outlook {
     this.#findWatchers(open, count);
   }
 
-  /** Whether a call that leads to the state `next` would make the result of some required read impossible. */
+  /** Whether applying a call that results in the state `next` would make some required read impossible. */
   isHopeless(call: number, next: number): boolean {
     if (this.#onlyShrinking !== -1 && this.#onlyShrinking !== call) return false;
     const state = this.#here.transitions.state(next);
     return this.#watchers.some((watcher) => this.#precedes?.(state, watcher.action) === false);
   }
 
-  /** Collects the required reads that must complete before anything can overwrite the state: those that are open, and the next one to come. */
+  /**
+   * Collects the required reads that must complete before anything can overwrite the state. Considers the open reads and the next read to be invoked.
+   */
   #findWatchers(open: Int32Array, count: number): void {
     const here = this.#here;
     const opened = here.timeline.opened[here.position] as number;

@@ -3,8 +3,8 @@ import type { ObjectCalls } from './calls.ts';
 import type { Problem, SequentialModel } from './model.ts';
 
 /**
- * An action, with the positions of its call in the recorded order. `begin` is the position of the invocation, and `end` that of the completion.
- * `clocks` names the process and the node that recorded the call.
+ * An action, annotated with its call's positions in the recorded order. `begin` is the invocation's position, and `end` is the completion's. `clocks`
+ * names the process and the node that recorded the call.
  */
 interface RecordedAction {
   readonly action: unknown;
@@ -15,13 +15,13 @@ interface RecordedAction {
 
 interface RecordedState {
   readonly state: unknown;
-  /** For each process and each node: the highest recorded position at which a call was invoked, among the calls that took effect. */
+  /** For each process and node, the highest recorded invocation position among the calls that have taken effect. */
   readonly latest: ReadonlyMap<string, number>;
 }
 
 /**
- * Returns the problem with a stricter order: if one process or one node recorded that a call completed before another began, it must also take effect
- * before the other. Null if the clocks cannot differ, because the times of the calls then imply that order.
+ * Returns the problem with stricter ordering constraints. If a single process or node recorded that one call completed before another began, the
+ * calls must take effect in that order. Returns null if clock skew is impossible, because the call times already imply those constraints.
  */
 export function inRecordedOrder({ pairs, problem: { model, initial, calls } }: ObjectCalls): Problem | null {
   if (pairs[0]?.invocation.recorded === undefined) return null;
@@ -40,8 +40,8 @@ export function inRecordedOrder({ pairs, problem: { model, initial, calls } }: O
 }
 
 /**
- * Returns a model that also keeps the recorded order. It refuses a call that comes too late, because a call that began after its end has already
- * taken effect. The records of each process and of each node show which call began after the end of another.
+ * Wraps a model so that it also enforces the recorded order. The wrapper rejects a call if another call that began after it completed has already
+ * taken effect. Calls are compared using each process's and each node's own records.
  */
 function keepingOrder(model: SequentialModel): SequentialModel<RecordedState, RecordedAction> {
   const { name, summary, functions } = model;

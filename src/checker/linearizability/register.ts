@@ -3,9 +3,8 @@ import type { CheckerResult } from '../verdict.ts';
 import { checkLinearizability, type LinearizabilityOptions, modelNamed } from './check.ts';
 
 /**
- * Checks the workload `register` with the operations `read`, `write` and `cas` on a `key`. Every register is null at
- * first. A cas that failed with `cas-mismatch` found another value. Without successful reads or writes, the result is
- * `unknown`.
+ * Checks the `register` workload, which performs `read`, `write` and `cas` operations on a `key`. Every register is initially null. A cas that failed
+ * with `cas-mismatch` is assumed to have found a different value. The result is `unknown` if no read succeeded or no write succeeded.
  */
 export function checkRegister(history: readonly Operation[], options: LinearizabilityOptions = {}): CheckerResult {
   const result = checkLinearizability(history, modelNamed('cas-register'), options);

@@ -9,8 +9,8 @@ export type LinearizationResult =
   /** The history is linearizable. `order` lists the numbers of the calls that took effect, in an order that explains the history. */
   | { readonly kind: 'linearizable'; readonly order: ArrayLike<number> }
   /**
-   * `explained`: the number of calls, counted by completion, that can be explained together; perhaps more can.
-   * `contradiction`: a few calls that no order explains, if known.
+   * `explained` is a lower bound on how many calls, taken in completion order, can be explained together. `contradiction`, if known, is a small set
+   * of calls that no order explains.
    */
   | {
       readonly kind: 'not-linearizable';
@@ -22,8 +22,8 @@ export type LinearizationResult =
 const stepsBetweenLooks = 512;
 
 /**
- * Searches for an order of the calls that the model and the times of the calls allow. The search is depth-first and iterative (Wing and Gong 1993).
- * It remembers the configurations that it has visited (Lowe 2017). `SearchConfiguration`, `Memo` and `Candidates` explain which orders it can skip.
+ * Searches for an order of the calls that satisfies both the model and real-time order. The search is an iterative depth-first search (Wing and Gong
+ * 1993) that memoizes visited configurations (Lowe 2017). See `SearchConfiguration`, `Memo` and `Candidates` for the orders that it can skip.
  */
 export function search(problem: Problem, budget: Budget): LinearizationResult {
   if (budget.deadlineReached()) return { kind: 'gave-up', reason: 'time', explained: 0 };
@@ -39,7 +39,7 @@ export function search(problem: Problem, budget: Budget): LinearizationResult {
 }
 
 /**
- * Simplifies a problem with the function `reduce` of its model. `numbers` gives the original number of each remaining call; null if the numbers are
+ * Simplifies a problem with its model's `reduce` function. `numbers` maps each remaining call to its original number, and is null if the numbering is
  * unchanged.
  */
 function reduce(problem: Problem): {
@@ -63,8 +63,8 @@ function reduce(problem: Problem): {
 }
 
 /**
- * Translates a number of completions from the reduced problem to the original one. Returns the number of original calls that completed before the
- * reduced problem's completion with the index `explained`.
+ * Maps a completion count from the reduced problem back to the original problem. Returns how many original calls completed before completion number
+ * `explained` of the reduced problem.
  */
 function completedBefore(problem: Problem, reduced: Problem, explained: number): number {
   const times = Float64Array.from(reduced.calls, (call) => call.completed).sort();
@@ -135,8 +135,9 @@ class Search {
   }
 
   /**
-   * Continues the search from the current configuration, unless it was visited before. `overwrittenBefore` is the completion before which the last
-   * call overwrote the state. It is 0 if that call did not overwrite the state, or if the new state has already been observed.
+   * Continues the search from the current configuration, unless it has already been visited. If the last call overwrote the state,
+   * `overwrittenBefore` is the time of the first completion after the overwrite. It is 0 if the last call was not an overwrite, or if the new state
+   * has already been observed.
    */
   #enter(overwrittenBefore: number): void {
     const here = this.#here;
@@ -148,7 +149,7 @@ class Search {
     this.#candidates.push(unseenSince);
   }
 
-  /** Checks that the search stays within its budget of memory and work. `Transitions` checks the time before each new step of the model. */
+  /** Checks that the search is within its memory and work budgets. The time budget is checked by `Transitions` before each new model step. */
   #look(): void {
     if (--this.#stepsToLook > 0) return;
     this.#stepsToLook = stepsBetweenLooks;
@@ -158,15 +159,18 @@ class Search {
   }
 }
 
-/** A configuration to which the search can return, because it lies on the path to the current one. */
+/** A configuration on the path to the current one, to which the search can backtrack. */
 interface Frame {
   readonly trailLength: number;
   readonly state: number;
-  /** The completion before which the last call overwrote the state, if nothing has observed the new state yet. Otherwise 0. */
+  /**
+   * If the last call overwrote the state and nothing has observed the new state yet, the time of the first completion after the overwrite. Otherwise
+   * 0.
+   */
   readonly unseenSince: number;
-  /** The index in the stack of candidates at which the candidates of this configuration begin. */
+  /** The index in the candidate stack at which this configuration's candidates begin. */
   readonly candidatesFrom: number;
 }
 
-/** The estimated memory of one `Frame`, in bytes. */
+/** The estimated size of one `Frame`, in bytes. */
 const frameBytes = 56;

@@ -1,5 +1,5 @@
 /**
- * Whether a set of open calls contains the call in a certain slot. A slot is a small number that identifies an open call. The set is a bit mask of
+ * Whether a set of open calls contains the call in the given slot. A slot is a small integer that identifies an open call. The set is a bitset of
  * 32-bit words.
  */
 export function isIn(set: Int32Array, slot: number): boolean {
@@ -14,7 +14,7 @@ export function removeSlot(set: Int32Array, slot: number): void {
   set[slot >> 5] = (set[slot >> 5] as number) & ~(1 << (slot & 31));
 }
 
-/** The lowest bit that is set in a word. The word must not be 0. */
+/** Returns the index of the lowest set bit. `word` must not be 0. */
 export function lowest(word: number): number {
   return 31 - Math.clz32(word & -word);
 }

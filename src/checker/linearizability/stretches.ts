@@ -3,20 +3,20 @@ import type { Call, Problem, SequentialModel } from './model.ts';
 import type { LinearizationResult } from './search.ts';
 
 /**
- * The maximum number of calls in a stretch, and the maximum number of possible orders that are kept at one time. A stretch consists of the calls
- * between two moments without open calls. Beyond these limits, the general search is used.
+ * The maximum number of calls in a stretch, and the maximum number of candidate orders kept at any time. A stretch is the set of calls between two
+ * points at which no call is open. If either limit is exceeded, the general search is used instead.
  */
 const mostTogether = 8;
 const mostWays = 32;
 
 const callsBetweenLooks = 4096;
 
-/** A possible order of the calls that have been processed so far, with the state after them. */
+/** A possible order of the calls processed so far, and the resulting state. */
 interface Way {
   readonly state: unknown;
-  /** A bit mask of the calls in the current stretch that have already taken effect. It is 0 again when all of them have. */
+  /** A bitmask of the calls in the current stretch that have taken effect. It resets to 0 once all of them have. */
   readonly done: number;
-  /** The order of all calls so far, as a linked list from the last call back; null for none. */
+  /** The calls ordered so far, as a linked list that starts with the last call. Null if empty. */
   readonly path: Path | null;
 }
 
@@ -26,9 +26,9 @@ interface Path {
 }
 
 /**
- * Checks histories in which few calls overlap, for example because many clients use many keys. This is faster than a general search. The function
- * splits the history into stretches at the moments without open calls, and tries every order of the few calls in each stretch. Only the states that
- * are possible after a stretch matter for the next one. Null if a call is optional or too many calls overlap.
+ * Checks histories in which few calls overlap, for example because the clients are spread over many keys. This is faster than the general search. It
+ * splits the history into stretches wherever no call is open, and tries every order of the few calls in each stretch. Only the possible end states
+ * carry over from one stretch to the next. Returns null if any call is optional or too many calls overlap.
  */
 export function decideByStretches(problem: Problem, budget: Budget): LinearizationResult | null {
   let from = 0;
@@ -56,15 +56,15 @@ export function decideByStretches(problem: Problem, budget: Budget): Linearizati
   return withinBudget(decided, (reason) => ({ kind: 'gave-up', reason, explained: from }));
 }
 
-/** The calls of the problem and their model. */
+/** The problem's calls and model. */
 interface Trying extends Pick<Problem, 'calls' | 'model'> {
-  /** The step function of the model. Throws BudgetExceeded when the time is up. */
+  /** The model's step function. Throws BudgetExceeded when time runs out. */
   step(state: unknown, action: unknown): readonly unknown[];
 }
 
 /**
- * The end of a stretch: the first call after `from` that was invoked when no other call was open. -1 if the stretch is too long or has an optional
- * call.
+ * Returns the end of a stretch: the first call after `from` that was invoked while no other call was open. Returns -1 if the stretch is too long or
+ * contains an optional call.
  */
 function endOfStretch(calls: readonly Call[], from: number): number {
   let latest = Number.NEGATIVE_INFINITY;
@@ -77,7 +77,7 @@ function endOfStretch(calls: readonly Call[], from: number): number {
   return calls.length;
 }
 
-/** Extends each possible order by one more call of the stretch, in all ways that the times and the model allow. */
+/** Extends each candidate order by one more call from the stretch, in every way that the model and real-time order allow. */
 function extended(trying: Trying, ways: readonly Way[], from: number, end: number): Way[] {
   const next: Way[] = [];
   const all = (1 << (end - from)) - 1;
@@ -92,7 +92,7 @@ function extended(trying: Trying, ways: readonly Way[], from: number, end: numbe
   return next;
 }
 
-/** Adds the orders in which `call` comes next to `next`, without duplicates. */
+/** Extends the order `before` with `call` and appends the results to `next`, skipping duplicates. */
 function follow({ model, calls, step }: Trying, before: Way, call: number, done: number, next: Way[]): void {
   const states = step(before.state, (calls[call] as Call).action);
   for (let place = 0; place < states.length; place++) {
@@ -108,7 +108,7 @@ function isNew(model: SequentialModel, next: readonly Way[], state: unknown, don
   return !next.some((other) => other.done === done && model.stateKey(other.state) === key);
 }
 
-/** Whether a call may take effect next. All calls of the stretch that completed before its invocation must have taken effect. */
+/** Whether a call may take effect next. Every call in the stretch that completed before this one was invoked must already have taken effect. */
 function mayComeNext(calls: readonly Call[], number: number, done: number, from: number, end: number): boolean {
   const { invoked } = calls[number] as Call;
   for (let other = from; other < end; other++) {

@@ -2,33 +2,33 @@ import { assert } from '../../base/assert.ts';
 import type { Call } from './model.ts';
 
 /**
- * The calls of a history, sorted by time, so that a search knows which calls are open at each completion. At position `p`, the first `p` completions
- * have passed. The call that completes next must take effect now, or after other calls that were invoked before its completion (Wing and Gong 1993;
- * Lowe 2017).
+ * A history's calls, arranged by time so that the search knows which calls are open at each completion. At position `p`, the search has passed the
+ * first `p` completions. The next call to complete must take effect either now or after other calls that were invoked before its completion (Wing and
+ * Gong 1993; Lowe 2017).
  *
- * Each call has a slot: a small number that no other open call has at the same time. So a set of open calls fits into a few words, however long the
- * history is. Calls that never complete keep their slots.
+ * Each call is assigned a slot, a small integer that is unique among the calls open at the same time. A set of open calls therefore fits in a few
+ * words, regardless of the history's length. Calls that never complete never release their slots.
  */
 export interface CallTimeline {
-  /** Numbers of the calls that complete, by the time of completion. */
+  /** The numbers of the calls that complete, in completion order. */
   readonly returns: Int32Array;
-  /** For each call: its index in `returns`. It is `returns.length` if the call never completes. */
+  /** Each call's index in `returns`, or `returns.length` if the call never completes. */
   readonly deadline: Int32Array;
-  /** For each position `p`: the number of calls that were invoked before completion `p`. */
+  /** For each position `p`, the number of calls invoked before completion `p`. */
   readonly opened: Int32Array;
   readonly slot: Int32Array;
-  /** For each call: the previous call in the same slot. -1 for none. */
+  /** For each call, the previous call in the same slot, or -1 if there is none. */
   readonly before: Int32Array;
   readonly slots: number;
 }
 
 /**
- * The maximum number of calls in a timeline. With this limit, a time below 2^29 and the number of a call fit together into one floating-point number
- * without rounding.
+ * The maximum number of calls in a timeline. This limit allows a call number and a time below 2^29 to be packed into one double without loss of
+ * precision.
  */
 const mostCalls = 0x1_000_000;
 
-/** Makes the timeline of these calls, which must be sorted by invocation. */
+/** Builds the timeline for these calls, which must be sorted by invocation time. */
 export function timelineOf(calls: readonly Call[]): CallTimeline {
   assert(calls.length < mostCalls, 'a search is given some millions of calls at most');
   const ends = new Float64Array(calls.length);

@@ -3,27 +3,27 @@ import type { ObjectCalls } from './calls.ts';
 import type { Call, SequentialModel } from './model.ts';
 import type { Witness } from './witness.ts';
 
-/** The maximum number of steps that a report shows of an order. It shows the last ones, because they matter most. */
+/** The maximum number of steps shown when an order is reported. The last steps are kept, because they matter most. */
 const mostSteps = 12;
 
-/** The longest order of operations that the model allows, as the report shows it. Operations are identified by their numbers in the history. */
+/** The longest order of operations that the model allows, as shown in the report. Operations are identified by their history index. */
 export interface ToldOrder {
   /** Number of earlier steps that are not listed. */
   readonly earlier: number;
   readonly steps: readonly { readonly operation: number; readonly did: string; readonly state: string }[];
-  /** Operations that must come next, but that the last state does not allow. */
+  /** The operations that must come next but are illegal in the last state. */
   readonly stuck: readonly number[];
   /**
-   * The cause of a stale read: `source` is the operation that wrote the returned value, and `newer` is the operation that replaced this value. Null
+   * The cause of a stale read. `source` is the operation that wrote the returned value, and `newer` is the operation that overwrote it. Each is null
    * if unknown.
    */
   readonly source: number | null;
   readonly newer: number | null;
-  /** The number of other possible orders that are equally long. */
+  /** The number of other valid orders of the same length. */
   readonly others: number;
 }
 
-/** The longest order that the model allows, for the report. Null if no order is known. */
+/** Returns the longest order that the model allows, formatted for the report, or null if no order is known. */
 export function toldOrder(part: ObjectCalls, { problem, numbers, orders, unplaced }: Witness): ToldOrder | null {
   const order = orders?.find(({ stuck }) => stuck.includes(unplaced)) ?? orders?.[0];
   if (orders === null || order === undefined) return null;
@@ -35,7 +35,7 @@ export function toldOrder(part: ObjectCalls, { problem, numbers, orders, unplace
   const left = model.describeState(steps.at(-1)?.state ?? initial);
   const setLast = steps.find(({ state }) => model.describeState(state) === left)?.call ?? none;
   const newer = source === none ? none : (writersOf(part, setLast).at(-1) ?? setLast);
-  // If the order may begin in any state, the report also shows the two writes that make the read stale, unless the order contains them.
+  // If the order starts from an arbitrary state, also show the two writes that make the read stale, unless the order already contains them.
   const isNew = (call: number): boolean => call !== none && !steps.some((step) => step.call === call);
   const before = initial === model.anything ? [source, newer].filter(isNew) : [];
   if (areInTime(whole.calls, [...before, ...steps.map(({ call }) => call)])) {
@@ -56,10 +56,10 @@ export function toldOrder(part: ObjectCalls, { problem, numbers, orders, unplace
   };
 }
 
-/** Stands for a missing call. */
+/** A sentinel for "no call". */
 export const none = -1;
 
-/** The calls that may have written the state that the read `reader` returned. Empty if `reader` is not a read. */
+/** Returns the calls that may have written the state observed by `reader`, or an empty list if `reader` is not a read. */
 export function writersOf({ problem: { model, calls } }: ObjectCalls, reader: number): readonly number[] {
   const read = calls[reader];
   const seen = read && stateFound(model, read.action);
@@ -71,13 +71,13 @@ export function writersOf({ problem: { model, calls } }: ObjectCalls, reader: nu
   });
 }
 
-/** The key of the state that a read returned. Null for actions that are not reads. */
+/** Returns the key of the state that a read observed, or null if the action is not a read. */
 export function stateFound(model: SequentialModel, action: unknown): string | null {
   const from = model.effect(action) === 'observe' ? (model.ends?.(action).from ?? null) : null;
   return from === null ? null : model.stateKey(from);
 }
 
-/** Whether the order agrees with the times of the calls. */
+/** Whether the order respects the calls' real-time order. */
 function areInTime(calls: readonly Call[], order: readonly number[]): boolean {
   let latest = Number.NEGATIVE_INFINITY;
   return order.every((place) => {
@@ -87,7 +87,7 @@ function areInTime(calls: readonly Call[], order: readonly number[]): boolean {
   });
 }
 
-/** The number of an operation in reports: the index of its completion, or of its invocation if it has none. */
+/** Returns the number that identifies an operation in reports: its completion index, or its invocation index if it never completed. */
 export function numberOf({ invocation, completion }: Pair): number {
   return completion?.index ?? invocation.index;
 }

@@ -1,17 +1,20 @@
 import { IntList } from '../int-list.ts';
 
 /**
- * The events that a search records for a call. `used`: the call was required and took effect. `usedThoughFree`: it was optional and took effect.
- * `freed`: it became optional. `dropped`: it never takes effect.
+ * The events that a search records for a call:
+ * - `used`: a required call took effect.
+ * - `usedThoughFree`: an optional call took effect.
+ * - `freed`: the call became optional.
+ * - `dropped`: the call never takes effect.
  */
 export const used = 0;
 export const usedThoughFree = 1;
 export const freed = 2;
 export const dropped = 3;
-/** The entry that records that the search moved past a completion. It belongs to no call. */
+/** The entry recorded when the search advances past a completion. It is not associated with a call. */
 export const passed = -1;
 
-/** The changes that a search has made on the path to its current configuration, so that it can undo them. */
+/** An undo log of the changes that a search has made on the path to its current configuration. */
 export class Trail {
   /** Each entry packs a call and its event into one number. */
   readonly #entries = new IntList(256);
@@ -32,14 +35,14 @@ export class Trail {
     this.#entries.push(passed);
   }
 
-  /** Removes and returns the last entry: `passed`, or a number for `callOf` and `entryKindOf`. */
+  /** Removes and returns the last entry, which is either `passed` or a value to decode with `callOf` and `entryKindOf`. */
   pop(): number {
     return this.#entries.pop();
   }
 
   /**
-   * The numbers of the calls in the order in which they took effect. A call that was overwritten at once stands just before the call that overwrote
-   * it.
+   * Returns the call numbers in the order in which the calls took effect. A call that was immediately overwritten is placed just before the call that
+   * overwrote it.
    */
   order(calls: number): Int32Array {
     const taken = new Uint8Array(calls);

@@ -2,14 +2,14 @@ import { PairTable } from '../../base/pair-table.ts';
 import { type Budget, BudgetExceeded } from '../budget.ts';
 import type { SequentialModel } from './model.ts';
 
-/** Stands for a missing state. */
+/** A sentinel for "no state". */
 export const none = -1;
 
 const unknown = -2;
 
 /**
- * Computes the steps of a model and remembers them. It represents states and actions by numbers. A new step may be slow and its state large, so it
- * throws BudgetExceeded if the time or the memory is used up.
+ * Computes and memoizes a model's transitions, representing states and actions as numbers. A new transition may be slow to compute and produce a
+ * large state, so this class throws BudgetExceeded if time or memory runs out.
  */
 export class Transitions {
   readonly #model: SequentialModel;
@@ -18,7 +18,7 @@ export class Transitions {
   readonly #stateNumbers = new Map<string, number>();
   readonly #actions: unknown[] = [];
   readonly #actionNumbers = new Map<string, number>();
-  /** The results of `step`, by state and action. A state is stored as its number plus 1, because 0 marks an unknown result. */
+  /** Cached results of `step`, keyed by state and action. A state is stored as its number plus 1, because 0 means "not computed yet". */
   readonly #steps = new PairTable(1 << 7);
   readonly #several: (readonly number[])[] = [];
   #textLength = 0;
@@ -28,13 +28,13 @@ export class Transitions {
     this.#budget = budget;
   }
 
-  /** Estimated memory in bytes. */
+  /** Estimated memory usage in bytes. */
   get bytes(): number {
     return 2 * this.#textLength + 200 * this.#states.length + this.#steps.bytes + 100 * this.#several.length;
   }
 
   state(number: number): unknown {
-    // The result is not checked for null, because null may be a state of the model.
+    // No null check here, because null may be a valid model state.
     return this.#states[number];
   }
 
@@ -64,8 +64,8 @@ export class Transitions {
   }
 
   /**
-   * Returns the number of the next state, or `none` if the action is impossible. If several next states are possible, it returns a number below
-   * `none`, which `several` converts to their numbers.
+   * Returns the number of the next state, or `none` if the action is illegal. If there are multiple possible next states, returns a value below
+   * `none`, which `several` expands into their state numbers.
    */
   step(state: number, action: number): number {
     const known = this.#steps.get(state, action);
@@ -73,7 +73,7 @@ export class Transitions {
     return known > 0 ? known - 1 : known;
   }
 
-  /** The numbers of the possible next states, for a result of `step` that is lower than `none`. */
+  /** Expands a `step` result below `none` into the numbers of the possible next states. */
   several(number: number): readonly number[] {
     return this.#several[unknown - number] ?? [];
   }

@@ -1,6 +1,6 @@
 /**
- * A value as text. Equal values have equal texts, whatever the order of the keys of objects, Maps and Sets. Integers
- * beyond 2^53 keep all their digits.
+ * Returns a value's canonical string form. Equal values produce equal strings, regardless of key order in objects, Maps and Sets. Integers above 2^53
+ * keep their full precision.
  */
 export function textOf(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value);
@@ -11,7 +11,7 @@ export function textOf(value: unknown): string {
   if (ArrayBuffer.isView(value))
     return `${value.constructor.name}[${new Uint8Array(value.buffer, value.byteOffset, value.byteLength)}]`;
   if (typeof value === 'object' && value !== null) {
-    // An object with a function `toJSON` is converted by that function, as in JSON. For example, the content of a Date is not in its fields.
+    // Honor `toJSON`, as `JSON.stringify` does. A Date, for example, has no fields that hold its value.
     if ('toJSON' in value && typeof value.toJSON === 'function') return textOf(value.toJSON());
     const fields = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
     return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${textOf(field)}`).join(',')}}`;
@@ -23,20 +23,23 @@ function sortedTexts<Item>(items: Iterable<Item>, text: (item: Item) => string):
   return Array.from(items, text).sort().join(',');
 }
 
-/** Converts a number to text, or a text such as "5" to its number, because clients often confuse the two. Undefined for other values. */
+/**
+ * Converts a number to a string, or a numeric string such as "5" to a number, because clients often confuse the two. Returns undefined for any other
+ * value.
+ */
 export function otherKindOf(value: unknown): string | number | undefined {
   if (typeof value === 'number') return `${value}`;
   return typeof value === 'string' && `${Number(value)}` === value ? Number(value) : undefined;
 }
 
-/** Shortens a long text for a sentence by leaving out its middle. */
+/** Shortens a long string for use in a message by eliding its middle. */
 export function cutInTheMiddle(text: string, most = 60): string {
   if (text.length <= most) return text;
   const half = Math.floor((most - 3) / 2);
   return `${text.slice(0, half)}...${text.slice(text.length - half)}`;
 }
 
-/** Compares values by their texts: numbers come first and by size. */
+/** Compares two values in string form. Numbers sort first, in numeric order. */
 export function compareTexts(a: string, b: string): number {
   const [one, other] = [Number(a), Number(b)];
   if (Number.isNaN(one) || Number.isNaN(other)) {
@@ -44,7 +47,7 @@ export function compareTexts(a: string, b: string): number {
     return a < b ? -1 : a > b ? 1 : 0;
   }
   if (one !== other) return one - other;
-  // BigInt compares integers beyond 2^53 exactly.
+  // Use BigInt to compare integers above 2^53 exactly.
   if (/^-?\d+$/.test(a) && /^-?\d+$/.test(b)) return Number(BigInt(a) - BigInt(b));
   return a < b ? -1 : a > b ? 1 : 0;
 }

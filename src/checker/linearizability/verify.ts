@@ -2,9 +2,9 @@ import { type Budget, untilDeadline } from '../budget.ts';
 import type { Problem } from './model.ts';
 
 /**
- * Checks a linearization. Returns the first fault, or null if there is none: every required call takes effect, none
- * does so twice, each does so between its invocation and its completion, and the model allows this order. `order`:
- * numbers of calls. Throws BudgetExceeded when the time is up.
+ * Verifies a linearization, given as a list of call numbers in `order`. Every required call must take effect, no call may take effect twice, each
+ * must take effect between its invocation and its completion, and the model must allow the order. Returns the first violation, or null if there is
+ * none. Throws BudgetExceeded when time runs out.
  */
 export function linearizationFault(
   { model, initial, calls }: Problem,

@@ -4,7 +4,7 @@ export function problemWith(model: SequentialModel, initial: unknown, items: rea
   return { model, initial, calls: items.map(({ call }) => call) };
 }
 
-/** The calls that were invoked before moment `end`. Those that had not completed by then become optional. */
+/** Returns the calls invoked up to time `end`. Calls that had not completed by then become optional. */
 export function prefixUpTo({ model, calls }: Problem, end: number): Item[] {
   return problemUpTo(
     model,
@@ -13,7 +13,7 @@ export function prefixUpTo({ model, calls }: Problem, end: number): Item[] {
   );
 }
 
-/** Selects the calls that were invoked up to the moment `end`. Calls that had not completed by then become optional. */
+/** Selects the calls invoked up to time `end`. Calls that had not completed by then become optional. */
 export function problemUpTo(model: SequentialModel, items: readonly Item[], end: number): Item[] {
   return items.flatMap((item) => {
     if (item.call.invoked > end) return [];
@@ -22,8 +22,8 @@ export function problemUpTo(model: SequentialModel, items: readonly Item[], end:
 }
 
 /**
- * The calls from moment `start` on, if nothing is known about the state before. Earlier calls that had completed are
- * dropped, and open ones become optional.
+ * Returns the calls from time `start` onward, assuming nothing about the earlier state. Calls that had completed by then are dropped, and calls that
+ * were still open become optional.
  */
 export function windowFrom(model: SequentialModel, items: readonly Item[], start: number): Item[] {
   return items.flatMap((item) => {
@@ -33,7 +33,7 @@ export function windowFrom(model: SequentialModel, items: readonly Item[], start
   });
 }
 
-/** Keeps the call that completes at `end` as it is, and makes all calls that overlap it optional. */
+/** Leaves the call that completes at `end` unchanged, and makes every call that overlaps it optional. */
 export function oneAfterAll(model: SequentialModel, items: readonly Item[], end: number): Item[] {
   const start = items.find(({ call }) => call.completed === end)?.call.invoked ?? end;
   return items.flatMap((item) => {
@@ -42,15 +42,15 @@ export function oneAfterAll(model: SequentialModel, items: readonly Item[], end:
   });
 }
 
-/** Makes a call optional. Returns an empty list if the call has no effect without a known result, because it can then be left out. */
+/** Makes a call optional and discards its result. Returns an empty list if that leaves the call with no effect, since it can be dropped. */
 function weakened(model: SequentialModel, { number, call }: Item, completed: number): Item[] {
   const action = model.pending(call.action);
   return action === null ? [] : [{ number, call: { action, invoked: call.invoked, completed, required: false } }];
 }
 
 /**
- * Tests whether a smaller set of calls is still a contradiction. `isContradiction` returns true only if no order explains these calls. `isOver`
- * returns true when the budget for tests is used up.
+ * Tests whether a smaller set of calls is still a contradiction. `isContradiction` returns true only if no order explains the calls. `isOver` returns
+ * true once the budget for these tests is exhausted.
  */
 interface Trials {
   isContradiction(items: readonly Item[]): boolean;
@@ -58,8 +58,8 @@ interface Trials {
 }
 
 /**
- * Makes a contradiction smaller by delta debugging (Zeller). A contradiction is a set of calls that no order explains. The function drops reads,
- * makes required calls optional, and drops optional calls, as long as no order explains the remaining calls.
+ * Shrinks a contradiction using delta debugging (Zeller). A contradiction is a set of calls that no order explains. Drops reads, makes required calls
+ * optional and drops optional calls, as long as the result is still a contradiction.
  */
 export function shrunk(
   model: SequentialModel,
@@ -86,7 +86,7 @@ export function shrunk(
   }
 }
 
-/** Drops the calls that do not affect whether an order exists. The function `reduce` of the model finds them. */
+/** Drops the calls that do not affect whether a valid order exists, as determined by the model's `reduce` function. */
 function needed(model: SequentialModel, items: readonly Item[], initial: unknown): readonly Item[] {
   const reduced = model.reduce?.(
     items.map(({ call }) => call),

@@ -7,49 +7,51 @@ import { longestOrders, type OrderStep, type PartialOrder, statesDuring } from '
 import type { LinearizationResult } from './search.ts';
 import { oneAfterAll, prefixUpTo, problemUpTo, problemWith, shrunk, windowFrom } from './weaken.ts';
 
-/** A few calls that no order explains, whatever the other calls of the history did. */
+/** A small set of calls that no order explains, regardless of the other calls in the history. */
 export interface Witness {
   /**
-   * The linearizability problem that consists of only these few calls. Its initial state is `model.anything`, which stands for any state, if earlier
-   * calls do not matter.
+   * The linearizability problem that contains only the witness's calls. If earlier calls are irrelevant, its initial state is the wildcard
+   * `model.anything`.
    */
   readonly problem: Problem;
-  /** For each call of `problem`: its number in the original problem. */
+  /** Maps each call in `problem` to its number in the original problem. */
   readonly numbers: readonly number[];
   /**
-   * The index in `problem` of the call that cannot be explained. An order exists for the calls that completed earlier, but not for these calls and
-   * this one together.
+   * The index in `problem` of the call that cannot be explained. The calls that completed earlier have a valid order, but adding this call makes that
+   * impossible.
    */
   readonly unplaced: number;
-  /** The number of calls in the whole history, counted by completion, that can certainly be explained together. */
+  /** How many calls in the full history, taken in completion order, are known to have a valid order. */
   readonly explained: number;
-  /** All states that are possible during the call `unplaced`; null if unknown or too many. */
+  /** All states that are possible during the `unplaced` call, or null if they are unknown or too numerous. */
   readonly states: readonly unknown[] | null;
-  /** Whether the call `unplaced` is possible in one of `states`. If so, this call can be explained, but then another one cannot. True if unknown. */
+  /**
+   * Whether the `unplaced` call is legal in one of `states`. If so, it can be explained, but only by making another call impossible. True if unknown.
+   */
   readonly hasPlace: boolean;
-  /** The longest possible orders of the calls; null if unknown or too many. */
+  /** The longest valid orders of the calls, or null if they are unknown or too numerous. */
   readonly orders: readonly PartialOrder[] | null;
-  /** Whether the budget ran out before the contradiction was as small as possible. */
+  /** Whether the budget ran out before the contradiction was fully minimized. */
   readonly isCutShort: boolean;
 }
 
-/** Maximum length of one search for a smaller contradiction, in checks of the budget. A search checks its budget every few hundred steps. */
+/** The limit on a single search for a smaller contradiction, measured in budget checks. A search checks its budget every few hundred steps. */
 const looksPerPrefix = 2000;
 const looksPerTry = 40;
-/** Maximum total length of all searches for a smaller contradiction, in checks of the budget. A search checks its budget every few hundred steps. */
+/** The combined limit on all searches for a smaller contradiction, measured in budget checks. A search checks its budget every few hundred steps. */
 const mostLooks = 3000;
 /**
- * The maximum work of all searches for a smaller contradiction together. A search costs about as much as it has calls, and again at each check of its
- * budget, because many calls make the states long and the steps slow.
+ * The combined work limit for all searches for a smaller contradiction. A search is charged roughly one unit per call, once at the start and again at
+ * each budget check, because more calls mean larger states and slower steps.
  */
 const mostWork = 4_000_000;
 const workPerTry = 100;
 const mostPerLook = 1000;
 
 /**
- * Reduces a history that is not linearizable to a few calls that people can read. It first drops everything after the first completion that cannot be
- * explained, then as many early calls as possible, and then single calls. No step adds a constraint, so the remaining calls still prove that the
- * history is not linearizable. If `contradiction` is given, only the calls in it are reduced.
+ * Reduces a non-linearizable history to a few calls that a person can read. First drops everything after the first completion that cannot be
+ * explained, then as many early calls as possible, and finally individual calls. No step adds a constraint, so the remaining calls still prove that
+ * the history is not linearizable. If `contradiction` is given, the reduction starts from its calls only.
  */
 export function findWitness(problem: Problem, { explained, contradiction }: Refutation, budget: Budget): Witness {
   const trial = new Trial(budget);
@@ -60,7 +62,7 @@ export function findWitness(problem: Problem, { explained, contradiction }: Refu
   }
   const { items, isFirst } = found;
   const witness = smallestOf(problem, items, 0, trial);
-  // The witness lacks the calls outside the contradiction. So its possible states are correct for the whole history only if it may begin in any
+  // The witness omits the calls outside the contradiction, so its possible states only apply to the full history if it starts from the wildcard
   // state.
   const { initial } = witness.problem;
   const known = initial === problem.model.anything ? {} : { states: null, hasPlace: true };
@@ -75,8 +77,8 @@ export type Refutation = Pick<
 >;
 
 /**
- * Shortens a contradiction by dropping all calls after the first completion that cannot be explained. `isFirst`: whether all earlier calls of the
- * history can be explained. Null if the search would take too long and no small contradiction is known.
+ * Shortens a contradiction by dropping all calls after the first completion that cannot be explained. In the result, `isFirst` indicates whether all
+ * earlier calls in the history can be explained. Returns null if the search would take too long and no small contradiction is known.
  */
 function earliest(
   problem: Problem,
@@ -144,7 +146,7 @@ function placesOf(problem: Problem, unplaced: number, budget: Budget): Pick<Witn
   return { orders, states, hasPlace: states?.some(allows) ?? true };
 }
 
-/** Finds one order of all calls except `unplaced`. It is used if there are too many calls to try all orders. Null if none is found. */
+/** Finds one valid order of all calls except `unplaced`, or returns null. Used when there are too many calls to enumerate all orders. */
 function orderOfOthers(problem: Problem, unplaced: number, trial: Trial): readonly PartialOrder[] | null {
   const { model, initial, calls } = problem;
   const others = calls.flatMap((call, number) => (number === unplaced ? [] : [{ number, call }]));
@@ -161,7 +163,7 @@ function orderOfOthers(problem: Problem, unplaced: number, trial: Trial): readon
   return [{ steps, stuck: [unplaced] }];
 }
 
-/** The last few calls that no order explains, whatever the state before them was. */
+/** Finds a short suffix of the calls that no order explains, regardless of the starting state. */
 function windowOf(
   model: SequentialModel,
   prefix: readonly Item[],
@@ -171,14 +173,14 @@ function windowOf(
   const { anything } = model;
   if (anything === undefined) return null;
   const fromAnything = (items: readonly Item[]): boolean => isContradiction(items, anything);
-  // A contradiction is easier to understand if its calls do not overlap the last one. So the first attempt makes all overlapping calls optional.
+  // A contradiction is easier to understand if no call overlaps the last one, so first try making all overlapping calls optional.
   const items =
     latestWindow(oneAfterAll(model, prefix, end), model, fromAnything) ?? latestWindow(prefix, model, fromAnything);
   return items && { items, initial: anything };
 }
 
 /**
- * Runs short searches for a smaller contradiction, with one budget for all of them. When the budget is used up, the smallest contradiction so far is
+ * Runs short searches for a smaller contradiction under a shared budget. Once the budget is exhausted, the smallest contradiction found so far is
  * good enough.
  */
 class Trial {
@@ -190,7 +192,7 @@ class Trial {
     this.budget = budget;
   }
 
-  /** Whether the common budget of the searches is used up. */
+  /** Whether the shared search budget is exhausted. */
   get isOver(): boolean {
     return this.#work < 0 || this.#looks < 0 || this.budget.deadlineReached();
   }
@@ -209,8 +211,8 @@ class Trial {
 }
 
 /**
- * Finds the smallest number from `low` to `high` for which `has` returns true. It tries numbers near `low` first. If `has` returns true for a number,
- * it must do so for all greater numbers.
+ * Finds the smallest number from `low` to `high` for which `has` returns true, trying numbers near `low` first. `has` must be monotonic: once it is
+ * true, it stays true for all larger numbers.
  */
 function smallestNear(low: number, high: number, has: (number: number) => boolean): number {
   let [from, to] = [low, high];
@@ -221,7 +223,7 @@ function smallestNear(low: number, high: number, has: (number: number) => boolea
   return smallest(from, to, has);
 }
 
-/** The last few calls that no order explains, whatever the state before them was. Null if none are found. */
+/** Finds a short suffix of the calls that no order explains, regardless of the starting state. Returns null if none is found. */
 function latestWindow(
   prefix: readonly Item[],
   model: SequentialModel,

@@ -5,9 +5,9 @@ import type { Log } from './log.ts';
 import type { Ack, Observations, Read } from './observations.ts';
 import { PositionTable } from './position-table.ts';
 
-/** The limits of the check for lost messages: how many acknowledged messages it could not judge, and for which nodes. */
+/** The gaps in the lost-message check: how many acknowledged messages could not be checked, and on which nodes. */
 export interface Acknowledged {
-  /** Number of messages for which it is unknown whether every node delivered them. */
+  /** The number of messages that could not be confirmed as delivered on every node. */
   readonly unjudged: number;
   readonly unjudgedNodes: readonly string[];
   /** One of the messages that could not be checked. Null if there are none. */
@@ -16,13 +16,11 @@ export interface Acknowledged {
   readonly restored: number;
 }
 
-/** The proof that a node did not deliver a message. */
+/** Evidence that a node did not deliver a message. */
 interface Loss {
   readonly node: string;
   readonly read: Read;
-  /**
-   * The message that the node delivered at the acknowledged position of the lost message. Null if the node's final read ends before that position.
-   */
+  /** The message that the node delivered at the lost message's acknowledged position. Null if the node's final read stops short of that position. */
   readonly instead: string | null;
 }
 
@@ -41,7 +39,7 @@ export function judgeAcknowledged(observations: Observations, log: Log, findings
     for (const ack of acks) {
       const verdict = state.judge(ack);
       if (verdict === 'delivered') continue;
-      // The messages in a snapshot are not visible. A snapshot is assumed to contain an acknowledged message if any node delivered that message.
+      // A snapshot's contents are not visible. Assume that it contains an acknowledged message if any node delivered that message.
       if (verdict === 'restored' && log.sightingOf(ack.id) !== null) {
         restored++;
         continue;
@@ -61,7 +59,7 @@ export function judgeAcknowledged(observations: Observations, log: Log, findings
   return { unjudged: unjudged.size, unjudgedNodes, example, restored };
 }
 
-/** For each node: the numbers of its reads, sorted by boot and then by time. Nodes that left the cluster are omitted. */
+/** Maps each node to the indices of its reads, sorted by boot and then by time. Nodes that left the cluster are omitted. */
 function readsOfMembers({ nodes, reads, departed }: Observations): Map<string, number[]> {
   const members = new Map<string, number[]>();
   for (const node of nodes) if (!departed.has(node)) members.set(node, []);
@@ -72,23 +70,23 @@ function readsOfMembers({ nodes, reads, departed }: Observations): Map<string, n
 }
 
 /**
- * The messages that a node has delivered in the end. This is everything that it delivered since its last start. If no read since then covers a position, earlier
- * deliveries count as well. They do not count beyond the last position that is known since the last start, because the node may have lost them.
- * Messages in a snapshot also count if the node reports one.
+ * The messages that a node has delivered by the end of the run. This includes everything it has delivered since its last boot, and the messages in
+ * its snapshot if it reports one. Deliveries from earlier boots fill in positions that no later read covers. They only count up to the highest
+ * position seen since the last boot, because the node may have lost anything beyond it.
  */
 class FinalState {
   readonly #node: string;
   readonly #observations: Observations;
   readonly #finals: FinalReads;
-  /** For each position: the number of the last read that contains it. */
+  /** Maps each position to the index of the last read that contains it. */
   readonly #shownBy: PositionTable;
   readonly #numbers: readonly number[];
   readonly #reach: number;
-  /** The highest position that the last boot received in a snapshot; 0 for none. */
+  /** The highest position that the node received in a snapshot during its last boot, or 0 if there was no snapshot. */
   readonly #restored: number;
   #delivered: Uint8Array | null = null;
 
-  /** `numbers`: numbers of the node's reads, sorted by boot and then by time. */
+  /** `numbers` holds the indices of the node's reads, sorted by boot and then by time. */
   constructor(node: string, observations: Observations, numbers: readonly number[]) {
     const { reads, messages } = observations;
     this.#node = node;
@@ -142,13 +140,13 @@ class FinalState {
 }
 
 /**
- * The final reads of a node. They prove that the node lacks a message if one of them ends before the position of the message, although this position
- * was acknowledged before the read began.
+ * A node's final reads. A final read proves that the node is missing a message if it began after the message was acknowledged but stops short of the
+ * message's position.
  */
 class FinalReads {
-  /** The final reads of the node, sorted by invocation. */
+  /** The node's final reads, sorted by invocation time. */
   readonly #reads: readonly Read[];
-  /** For each read: the one that ends at the lowest position, among this read and all later ones. */
+  /** Entry `i` is the read with the lowest end position among read `i` and all later reads. */
   readonly #shortest: Read[] = [];
 
   constructor(reads: readonly Read[]) {
@@ -161,7 +159,7 @@ class FinalReads {
     this.#shortest.reverse();
   }
 
-  /** A read that began after `moment` and ends before `position`; null if there is none. */
+  /** Returns a read that began after `moment` and stops short of `position`, or null if there is none. */
   endingBefore(position: number, moment: number): Read | null {
     const first = smallest(0, this.#reads.length, (at) => (this.#reads[at] as Read).invoked > moment);
     const shortest = this.#shortest[first];
@@ -187,7 +185,7 @@ function lost({ reads }: Observations, log: Log, ack: Ack, losses: readonly Loss
   };
 }
 
-/** Describes which nodes lost a message. Nodes that delivered the same message instead are named together. */
+/** Describes which nodes lost a message. Nodes that delivered the same message in its place are grouped together. */
 function inWords(losses: readonly Loss[], position: number): string {
   const nodesByFate = new Map<string, string[]>();
   for (const { node, read, instead } of losses) {
@@ -204,10 +202,7 @@ function by({ node }: Ack): string {
   return node === null ? '' : ` by ${node}`;
 }
 
-/**
- * Checks that each acknowledgement names the right message, a position that no other message was given, and the
- * position of its delivery.
- */
+/** Checks that each acknowledgement names the right message, and that its position is unique and matches where the message was delivered. */
 function judgePositions(observations: Observations, log: Log, findings: Findings): void {
   const { acks, mistaken, reads, messages } = observations;
   for (const { broadcast, acknowledged } of mistaken) {
@@ -241,7 +236,7 @@ function judgePositions(observations: Observations, log: Log, findings: Findings
   }
 }
 
-/** For each message number: 1 if a read shows the message at its acknowledged position, otherwise 0. */
+/** Returns a flag for each message ID: 1 if some read shows the message at its acknowledged position, and 0 otherwise. */
 function confirmedBy(reads: readonly Read[], positions: Float64Array): Uint8Array {
   const confirmed = new Uint8Array(positions.length);
   for (const { ids, from } of reads) {

@@ -3,20 +3,23 @@ import { broadcastOf, type Observations, type Read } from './observations.ts';
 import { PositionTable } from './position-table.ts';
 
 /**
- * The common log of all nodes, as the reads show it: for each position, the first message that was read there. Its entries are numbered in the order
- * in which they were first read. Positions are only looked up and never iterated, because they may be far apart.
+ * The log shared by all nodes, reconstructed from the reads. Each position holds the first message that was read there. Entries are numbered in the
+ * order in which they were first read. Positions may be sparse, so they are only looked up and never iterated over.
  */
 export class Log {
   readonly positions: number[] = [];
   readonly ids: number[] = [];
-  /** For each entry: the number of the first read that showed it. */
+  /** For each entry, the index of the first read that returned it. */
   readonly reads: number[] = [];
   /** Number of positions at which two different messages were delivered. */
   contestedCount = 0;
   readonly #entries: PositionTable;
-  /** For each entry: the number of the first read that shows another message at the same position. -1 if there is none. */
+  /** For each entry, the index of the first read that returned a different message at the same position, or -1 if there is none. */
   readonly #rivals: number[] = [];
-  /** For each message number: the first read that showed the message, and the position of the message in it. The read is -1 if there is none. */
+  /**
+   * For each message ID, the index of the first read that returned the message, and the position at which it appeared. The index is -1 if no read
+   * returned the message.
+   */
   readonly #sightingReads: Int32Array;
   readonly #sightingPositions: Float64Array;
 
@@ -51,7 +54,7 @@ export class Log {
     this.#rivals.push(-1);
   }
 
-  /** The entry at a position; -1 if no read showed any. */
+  /** Returns the entry at a position, or -1 if no read covered that position. */
   entryAt(position: number): number {
     return this.#entries.get(position);
   }
@@ -65,12 +68,12 @@ export class Log {
     return this.positions.filter((_, entry) => this.#rivals[entry] !== -1);
   }
 
-  /** The number of the first read that shows another message than the log at this position. The position must be contested. */
+  /** Returns the index of the first read that disagrees with the log at this position. The position must be contested. */
   rivalAt(position: number): number {
     return this.#rivals[this.#entries.get(position)] as number;
   }
 
-  /** The first delivery of a message that a read showed; null if there is none. */
+  /** Returns the first observed delivery of a message, or null if there is none. */
   sightingOf(id: number): Sighting | null {
     const read = this.#sightingReads[id] ?? -1;
     return read === -1 ? null : { read, position: this.#sightingPositions[id] as number };
@@ -123,8 +126,8 @@ export function isPremature(observations: Observations, log: Log, id: number): b
 }
 
 /**
- * Groups adjacent positions into ranges, so that each range is reported once. After two logs first differ, they usually differ at all later positions
- * for the same reason.
+ * Groups adjacent positions into ranges, so that each range is reported once. Once two logs diverge, they usually differ at all later positions for
+ * the same reason.
  */
 function runsOf(positions: readonly number[]): (readonly [first: number, last: number])[] {
   const runs: [number, number][] = [];

@@ -1,19 +1,19 @@
 import type { PositionTable } from './position-table.ts';
 
-/** Numbers messages from 0 in the order of appearance. */
+/** Assigns zero-based IDs to messages in order of appearance. */
 export class MessageNumbers {
   readonly messages: string[] = [];
   readonly #ids = new Map<string, number>();
 
-  /** Gives a message the next number. Returns false if it already has one. */
+  /** Assigns the next ID to a message. Returns false if the message already had one. */
   add(message: string): boolean {
     this.#ids.set(message, this.messages.length);
     return this.messages.push(message) === this.#ids.size;
   }
 
   /**
-   * Converts delivered messages to their numbers. `from` is the position of the first one. `expected` gives the message that was already acknowledged
-   * or delivered at each position. Nodes mostly agree, and a comparison with this message is much faster than a lookup.
+   * Converts delivered messages to their IDs. `from` is the position of the first message. `expected` holds the message already acknowledged or
+   * delivered at each position. Nodes usually agree, and comparing against the expected message is much faster than a map lookup.
    */
   ofDelivered(delivered: readonly string[], from: number, expected: PositionTable): Int32Array {
     const ids = new Int32Array(delivered.length);
@@ -31,7 +31,7 @@ export class MessageNumbers {
     return ids;
   }
 
-  /** The number of a message. A new message gets the next one. */
+  /** Returns a message's ID, assigning the next one if the message is new. */
   #of(message: string): number {
     const id = this.#ids.get(message);
     if (id !== undefined) return id;

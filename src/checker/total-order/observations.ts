@@ -11,22 +11,22 @@ export const totalOrderVocabulary: Vocabulary = {
   needsInvocations: true,
 };
 
-/** A history of the workload `broadcast`, with messages as numbers. Times are indices in the history. */
+/** A history of the `broadcast` workload, with messages represented by numeric IDs. Times are history indices. */
 export interface Observations {
-  /** The text of each message, by message number. Broadcast messages come first, in the order of `broadcasts`. */
+  /** The text of each message, indexed by ID. Messages that were broadcast come first, in the same order as `broadcasts`. */
   readonly messages: readonly string[];
   readonly broadcasts: readonly Broadcast[];
   /** The acknowledged broadcasts, sorted by invocation. */
   readonly acks: readonly Ack[];
   /** The acknowledged broadcasts, sorted by completion. */
   readonly completedAcks: readonly Ack[];
-  /** Broadcasts that were answered with the acknowledgement of another message. */
+  /** Broadcasts that received an acknowledgement for a different message. */
   readonly mistaken: readonly Mistaken[];
-  /** Successful reads of deliveries, sorted by completion. */
+  /** The successful `deliveries` reads, sorted by completion. */
   readonly reads: readonly Read[];
-  /** All nodes that were read or that answered, sorted by name. */
+  /** All nodes that were read from or that responded, sorted by name. */
   readonly nodes: readonly string[];
-  /** Nodes that left the cluster for good. They need not deliver anything more. */
+  /** Nodes that have permanently left the cluster. They are not required to deliver anything further. */
   readonly departed: ReadonlySet<string>;
 }
 
@@ -36,11 +36,11 @@ export interface Broadcast {
   readonly invoked: number;
   /** The outcome of the broadcast. It is `info` if there is no completion. */
   readonly outcome: 'ok' | 'fail' | 'info';
-  /** Index of the completion; null without one. */
+  /** The completion index, or null if the broadcast never completed. */
   readonly completed: number | null;
   /** The acknowledged position, or null. */
   readonly position: number | null;
-  /** The node that was asked; null if unknown. */
+  /** The node that the request was sent to, or null if unknown. */
   readonly node: string | null;
 }
 
@@ -63,13 +63,14 @@ export interface Read {
   /** The first position that the client asked for. Null if unknown. */
   readonly asked: number | null;
   readonly from: number;
-  /** Position of the last returned message; `from - 1` if there is none. */
+  /** The position of the last message returned, or `from - 1` if the read returned none. */
   readonly end: number;
-  /** The messages, by number. */
+  /** The IDs of the returned messages. */
   readonly ids: Int32Array;
   readonly final: boolean;
   /**
-   * The last position that the node received in a snapshot. The node need not deliver the messages up to this position. 0 if there was no snapshot.
+   * The last position that the node received in a snapshot, or 0 if there was no snapshot. The node is not required to deliver messages up to this
+   * position.
    */
   readonly restored: number;
 }
@@ -80,7 +81,10 @@ export function observe(history: Iterable<Operation>): Observations {
   return observer.end();
 }
 
-/** The last operation of a client process. `call` is set while the operation is open. `broadcast` is also set if the operation is a broadcast. */
+/**
+ * A client process's most recent operation. `call` is set while the operation is in progress. `broadcast` is also set if the operation is a
+ * broadcast.
+ */
 interface Client {
   call: Operation | null;
   broadcast: Open<Broadcast> | null;
@@ -88,7 +92,7 @@ interface Client {
 
 type Open<T> = { -readonly [Field in keyof T]: T[Field] };
 
-/** Reads a history. It creates only one object for each broadcast, because there may be millions. */
+/** Consumes a history. Allocates only one object per broadcast, because there may be millions of them. */
 class Observer {
   readonly #clients = new Map<Operation['process'], Client>();
   readonly #numbers = new MessageNumbers();
@@ -119,7 +123,7 @@ class Observer {
     const acks = this.#broadcasts.filter(isAck);
     const expected = new PositionTable(messages.length);
     for (const { position, id } of acks) expected.set(position, id);
-    // The reads are converted after all broadcasts, so that messages that were never broadcast get the highest numbers.
+    // Convert the reads after all broadcasts, so that messages that were never broadcast get the highest IDs.
     const reads = this.#reads
       .sort((a, b) => a.invocation.index - b.invocation.index)
       .map(({ invocation, completion }) => readOf(invocation, completion, this.#numbers, expected))
@@ -184,7 +188,7 @@ class Observer {
     if (isAck(broadcast)) this.#completedAcks.push(broadcast);
   }
 
-  /** Records nodes that join and leave the cluster, from the nemesis's operations `join` and `leave`. */
+  /** Tracks which nodes join and leave the cluster, based on the `join` and `leave` nemesis operations. */
   #takeMembership({ f, value }: Operation): void {
     if (f !== 'join' && f !== 'leave') return;
     for (const node of nodesIn(value)) {
@@ -200,8 +204,8 @@ function isAck(broadcast: Broadcast): broadcast is Ack {
 }
 
 /**
- * Detects reads that begin after a snapshot. After a restart or a late join, a node may receive the start of the log as a snapshot. Its answer then
- * begins after the position that the client asked for. That is no gap, unless the node delivered an earlier position since the same restart.
+ * Detects reads that begin after a snapshot. A node that restarts or joins late may receive a prefix of the log as a snapshot, so its response starts
+ * later than the requested position. This does not count as a gap, unless the node delivered an earlier position during the same boot.
  */
 function withRestores(reads: readonly Read[], joined: ReadonlySet<string>): Read[] {
   const bootOf = ({ node, boot }: Read): string => `${boot} ${node}`;
@@ -222,12 +226,12 @@ function nodesIn(value: unknown): readonly string[] {
   return [value, node, nodes].flat().filter((name) => typeof name === 'string');
 }
 
-/** The broadcast of a message; null if the message was only delivered. */
+/** Returns a message's broadcast, or null if the message was delivered but never broadcast. */
 export function broadcastOf({ broadcasts }: Observations, id: number): Broadcast | null {
   return broadcasts[id] ?? null;
 }
 
-/** Converts the answer to a read of deliveries. `expected` gives the message that was acknowledged or read earlier at each position. */
+/** Converts a `deliveries` response to a `Read`. `expected` holds the message previously acknowledged or read at each position. */
 function readOf(invocation: Operation, completion: Operation, numbers: MessageNumbers, expected: PositionTable): Read {
   const { node, boot, from, messages, snapshot = 0 } = deliveriesValue(completion);
   const request = recordOf(invocation.value);

@@ -1,6 +1,6 @@
 /**
- * A table that stores a number for each position of the log; -1 for none. Positions up to the number of messages are stored in an array. Higher ones
- * do not occur in a correct history, and are stored in a map.
+ * Maps log positions to numbers, with -1 for unset positions. Positions up to the message count are stored in an array. Higher positions never occur
+ * in a correct history, and are stored in a map.
  */
 export class PositionTable {
   readonly #dense: Int32Array;

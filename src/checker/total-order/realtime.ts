@@ -2,7 +2,7 @@ import { citing, type Findings } from '../verdict.ts';
 import { isPremature, type Log } from './log.ts';
 import type { Observations, Read } from './observations.ts';
 
-/** The proof that a message has a certain position in the log: an acknowledgement or a delivery. */
+/** Evidence that a message is at a given log position: either an acknowledgement or a delivery. */
 export interface Claim {
   /** The index of the completion that proves the position. */
   readonly completed: number;
@@ -13,16 +13,16 @@ export interface Claim {
 }
 
 /**
- * All claims, sorted by time. A claim proves that a message has a certain position in the log. Each read makes one claim, for its highest position at
- * which all nodes agree. Positions at which nodes disagree prove nothing.
+ * All claims, sorted by time. A claim is evidence that a message is at a given log position. Each read contributes one claim, for the highest of its
+ * positions on which all nodes agree. Positions on which nodes disagree prove nothing.
  */
 export class Claims {
   length = 0;
   readonly #observations: Observations;
-  /** The moments of all claims, sorted. */
+  /** The time of each claim, in ascending order. */
   readonly #moments: Float64Array;
   readonly #positions: Float64Array;
-  /** For each claim: the index of its acknowledgement, or the number of acknowledgements plus the index of its read. */
+  /** Each claim's source: the index of its acknowledgement, or the index of its read offset by the number of acknowledgements. */
   readonly #sources: Int32Array;
 
   constructor(observations: Observations, log: Log) {
@@ -42,7 +42,7 @@ export class Claims {
     }
   }
 
-  /** Adds a claim. Ignores position 0, which stands for none. */
+  /** Adds a claim, unless its position is 0, which means "no position". */
   #add(source: number, moment: number, position: number): void {
     if (position === 0) return;
     this.#sources[this.length] = source;
@@ -69,15 +69,15 @@ export class Claims {
   }
 }
 
-/** The highest position in a read at which all nodes agree. 0 if there is none. */
+/** Returns the highest position in a read on which all nodes agree, or 0 if there is none. */
 function lastAgreed({ from, end }: Read, log: Log): number {
   for (let position = end; position >= from; position--) if (!log.isContested(position)) return position;
   return 0;
 }
 
 /**
- * Checks the order in time (`realtime`): if a message was acknowledged or delivered before the broadcast of another message began, it must have the
- * lower position. The position of a message is the acknowledged one, or one where it was delivered and no node disagrees.
+ * Checks real-time order (`realtime`). If one message was acknowledged or delivered before another message's broadcast began, it must have the lower
+ * position. A message's position is the one that was acknowledged, or an uncontested position at which it was delivered.
  */
 export function judgeRealtime(observations: Observations, log: Log, claims: Claims, findings: Findings): void {
   const places = new LowestPlaces(observations, log);
@@ -88,7 +88,7 @@ export function judgeRealtime(observations: Observations, log: Log, claims: Clai
       if (highest < 0 || claims.position(passed) > claims.position(highest)) highest = passed;
     }
     if (highest < 0 || !(places.position(id) <= claims.position(highest))) continue;
-    // A message that was delivered before its broadcast is skipped, because it is already reported as a phantom.
+    // Skip a message that was delivered before it was broadcast, because it has already been reported as a phantom.
     if (isPremature(observations, log, id)) continue;
     const before = claims.claim(highest);
     const earlier =
@@ -104,7 +104,7 @@ export function judgeRealtime(observations: Observations, log: Log, claims: Clai
   }
 }
 
-/** For each message: the lowest position that is known for it, and the operation that proves this position. */
+/** Each message's lowest known position, and the operation that proves it. */
 class LowestPlaces {
   readonly #positions: Float64Array;
   readonly #operations: Float64Array;
@@ -125,7 +125,7 @@ class LowestPlaces {
     this.#operations[id] = operation;
   }
 
-  /** The lowest position of a message. Infinity if no position is known. */
+  /** Returns a message's lowest known position, or Infinity if none is known. */
   position(id: number): number {
     return this.#positions[id] as number;
   }
@@ -136,9 +136,8 @@ class LowestPlaces {
 }
 
 /**
- * Checks that no position exceeds the number of messages broadcast so far. Positions are numbered 1, 2, 3 and so on, so a higher one proves that
- * there is a gap or an unknown message below it, even if no read shows it. This check is skipped if others found an anomaly, because that may be the
- * cause.
+ * Checks that no position exceeds the number of messages broadcast so far. Positions are consecutive from 1, so a higher position implies a gap or an
+ * unknown message below it, even if no read shows one. Skipped if another check has found an anomaly, because that anomaly may be the cause.
  */
 export function judgeDensity(observations: Observations, claims: Claims, findings: Findings): void {
   if (findings.total > 0) return;

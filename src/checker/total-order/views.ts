@@ -3,19 +3,19 @@ import { citing, type Findings } from '../verdict.ts';
 import type { Log } from './log.ts';
 import type { Observations, Read } from './observations.ts';
 
-/** The reads of one boot of one node, sorted by completion. */
+/** The reads from a single boot of a node, sorted by completion. */
 interface View {
   readonly node: string;
   readonly boot: number;
   readonly reads: Read[];
 }
 
-/** Checks the deliveries of each boot of each node, alone and against others: `gap`, `duplicated`, `reordered`. */
+/** Checks the deliveries from each node boot, both on their own and against other boots. Reports `gap`, `duplicated` and `reordered`. */
 export function judgeViews(observations: Observations, log: Log, findings: Findings): void {
   for (const read of observations.reads) judgeAnswer(read, findings);
   const views = viewsOf(observations);
   judgeDuplicates(observations, log, new Set(views.values()), findings);
-  // Without a contested position, all nodes delivered the messages in the same order, so no comparison is needed.
+  // If no position is contested, all nodes delivered the messages in the same order, so there is nothing to compare.
   if (log.contestedCount === 0) return;
   const [here, there] = [new FirstDeliveries(observations), new FirstDeliveries(observations)];
   for (const [rival, others] of rivalsOf(observations, log, views)) {
@@ -53,8 +53,8 @@ function viewsOf({ reads }: Observations): Map<Read, View> {
 }
 
 /**
- * Finds duplicates: messages that a node delivered at two positions without a restart in between, or that the common log of all nodes contains twice.
- * A message that has different positions on two nodes that disagree is not a duplicate but a split brain.
+ * Finds duplicates: messages that a node delivered at two positions within one boot, or that appear twice in the shared log. If two nodes disagree on
+ * a message's position, that is a split brain rather than a duplicate.
  */
 function judgeDuplicates(observations: Observations, log: Log, views: ReadonlySet<View>, findings: Findings): void {
   const found = new Set<number>();
@@ -72,7 +72,7 @@ type Report = (id: number, first: Delivery, second: Delivery) => void;
 function duplicatesInViews({ messages }: Observations, views: ReadonlySet<View>, report: Report): void {
   const lastView = new Int32Array(messages.length);
   const positionOf = new Float64Array(messages.length);
-  /** For each message: the index of the read that showed it, among the reads of the same boot. */
+  /** For each message, the index of the read that returned it, within the current boot's reads. */
   const readOf = new Int32Array(messages.length);
   let number = 0;
   for (const { reads } of views) {
@@ -105,7 +105,7 @@ function duplicatesInLog({ messages, reads }: Observations, log: Log, report: Re
   });
 }
 
-/** A message at a position, and the read that showed it. */
+/** A message's position, and the read that returned it. */
 interface Delivery {
   readonly position: number;
   readonly read: Read;
@@ -128,9 +128,9 @@ function duplicate(message: string, first: Delivery, second: Delivery) {
 }
 
 /**
- * Chooses which views to compare. A view is the reads of one boot of a node. Each view that differs from the common log is compared with only one
- * other: the view that provided the log's message at the first difference. This comparison explains the difference, and the cost stays linear. The
- * result is grouped by that other view.
+ * Chooses which views to compare. A view consists of the reads from a single boot of a node. Each view that diverges from the shared log is compared
+ * with just one rival: the view that supplied the log's message at the first divergent position. That one comparison explains the divergence and
+ * keeps the cost linear. The result is grouped by rival.
  */
 function rivalsOf({ reads }: Observations, log: Log, viewOf: ReadonlyMap<Read, View>): Map<View, View[]> {
   const rivals = new Map<View, View[]>();
@@ -144,7 +144,7 @@ function rivalsOf({ reads }: Observations, log: Log, viewOf: ReadonlyMap<Read, V
   return rivals;
 }
 
-/** The entry of the log at the first position where the view has another message; null if there is none. */
+/** Returns the log entry at the first position where the view has a different message, or null if there is none. */
 function firstDifference(view: View, log: Log): number | null {
   for (const read of view.reads) {
     for (let at = 0; at < read.ids.length; at++) {
@@ -159,7 +159,7 @@ function firstDifference(view: View, log: Log): number | null {
 class FirstDeliveries {
   readonly #positions: Float64Array;
   readonly #reads: (Read | undefined)[];
-  /** Numbers of the messages in the view, in the order of reading. */
+  /** The IDs of the messages in the view, in the order in which they were read. */
   ids: number[] = [];
 
   constructor({ messages }: Observations) {
@@ -180,7 +180,7 @@ class FirstDeliveries {
     }
   }
 
-  /** The position of a message; 0 if the view lacks it. */
+  /** Returns a message's position, or 0 if the message is not in the view. */
   position(id: number): number {
     return this.#positions[id] as number;
   }
@@ -190,7 +190,7 @@ class FirstDeliveries {
   }
 }
 
-/** A message that two views contain, and its position in each. */
+/** A message that appears in two views, with its position in each. */
 interface Shared {
   readonly message: string;
   readonly here: Delivery;
@@ -236,7 +236,7 @@ function reordered(view: View, rival: View, former: Shared, next: Shared) {
   };
 }
 
-/** The name of the node, with the number of its boot if both views belong to the same node. */
+/** Returns the node's name, followed by its boot number if both views belong to the same node. */
 function nameOf(view: View, other: View): string {
   return view.node === other.node ? `${view.node} (boot ${view.boot})` : view.node;
 }

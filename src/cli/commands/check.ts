@@ -60,7 +60,7 @@ async function check(path: string, given: CheckArguments): Promise<number> {
   return status;
 }
 
-/** Throws a UsageError if an option for history files is used with a run's folder, or the reverse. */
+/** Throws a UsageError if an option meant for history files is used with a run folder, or vice versa. */
 function refuseMisplaced({ format, rename, clockError, workload }: CheckArguments, isRun: boolean): void {
   const ofFiles = {
     '--format': format === 'auto' ? undefined : format,
@@ -94,7 +94,8 @@ function judgeFile(path: string, given: CheckArguments, say: Warn): Judgement {
     say(warning);
   };
   const judge = ({ operations, format, lineOf }: HistoryStream): Judgement => {
-    // Operations are kept in memory only for a report. Without a report, each one is judged when it is read, so a history can have any length.
+    // Operations are only kept in memory if a report was requested. Otherwise, each one is checked as it is read, so the history can be arbitrarily
+    // long.
     const kept: Operation[] = [];
     const taken = given.report === undefined ? operations : keeping(operations, kept);
     const results = withLines(judgeHistory(taken, { ...asked, format }), lineOf);
@@ -125,7 +126,7 @@ function* keeping(operations: Iterable<Operation>, kept: Operation[]): Generator
   }
 }
 
-/** Throws a UsageError if the report file cannot be written. This is checked before the history is judged, because judging may take long. */
+/** Throws a UsageError if the report file cannot be written. Called before the history is checked, because checking can take a long time. */
 function checkReportPath(report: string, history: string): void {
   if (existsSync(report) && realpathSync(report) === realpathSync(history)) {
     throw new UsageError('bad-option', `--report ${report} would replace the history itself`, {
@@ -142,7 +143,7 @@ function checkReportPath(report: string, history: string): void {
   }
 }
 
-/** Writes the report, or explains why that failed. Returns whether it was written. */
+/** Writes the report, or prints why it could not be written. Returns whether it succeeded. */
 async function wroteReport(terminal: Terminal, path: string, render: () => Promise<string>): Promise<boolean> {
   try {
     writeOutput(path, [await render()]);

@@ -25,7 +25,7 @@ export function configure(command: Command, exit: (status: number) => void): voi
   });
 }
 
-/** Tests the simulator with a short run that has every kind of fault. The test needs no software except Node.js. */
+/** Tests the simulator with a short run that injects every kind of fault. Requires nothing but Node.js. */
 async function trySimulation(): Promise<Check> {
   const name = 'simulation';
   const nemeses = nemesisKinds.map((kind) => `${kind.name}:every=2:for=1`);

@@ -51,7 +51,7 @@ async function write(lines: Iterable<string>, output: string | undefined): Promi
   } catch (thrown) {
     if (thrown instanceof UsageError) throw thrown;
     const { code, message } = asChaosError(thrown, `cannot write ${output ?? 'to standard output'}`);
-    // It is no error if the reader of the output closes the pipe early, as `head` does.
+    // It is not an error for the reader to close the pipe early, as `head` does.
     if (output === undefined && code === 'EPIPE') return;
     throw new ChaosError(code, message, {
       remedy: 'Name a file that can be written to, with --output.',
@@ -62,7 +62,7 @@ async function write(lines: Iterable<string>, output: string | undefined): Promi
 
 const pieceLength = 1 << 16;
 
-/** Joins many lines into larger pieces of text, which are much faster to write. */
+/** Batches lines into larger chunks, which are much faster to write. */
 function* pieces(lines: Iterable<string>): Generator<string> {
   let piece = '';
   for (const line of lines) {
@@ -74,7 +74,10 @@ function* pieces(lines: Iterable<string>): Generator<string> {
   if (piece !== '') yield piece;
 }
 
-/** Joins lines into larger pieces of text and escapes control characters, which a terminal would execute. Both export formats allow these escapes. */
+/**
+ * Batches lines into larger chunks and escapes control characters, which a terminal would otherwise interpret. Both export formats allow these
+ * escapes.
+ */
 function* shownPieces(lines: Iterable<string>): Generator<string> {
   for (const piece of pieces(lines)) yield visibleLines(piece);
 }

@@ -44,7 +44,7 @@ export function configure(command: Command, exit: (status: number) => void): voi
   });
 }
 
-/** Reads a template for a new system from the package's folder `systems/starter`. */
+/** Reads a template for a new system from the package's `systems/starter` folder. */
 function starter(name: string): string {
   return readFileSync(join(dirname(builtFolder), 'systems', 'starter', name), 'utf8');
 }

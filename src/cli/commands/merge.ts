@@ -41,7 +41,7 @@ function merge(folders: readonly string[], given: NightOutput): number {
   return exitStatusOf(concludeNight(new Terminal(), { ...night, batches }, ending, given).valid);
 }
 
-/** The missing parts of a night, such as `2/4`. A part is missing, for example, if its machine has died. */
+/** Returns the night's missing shards, such as `2/4`. A shard can be missing because its machine died, for example. */
 function missingAmong(shards: ReadonlySet<number>, count: number): readonly string[] {
   const all = Array.from({ length: count }, (_, place) => place + 1);
   return all.filter((number) => !shards.has(number)).map((number) => `${number}/${count}`);

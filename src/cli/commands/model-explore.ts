@@ -43,7 +43,7 @@ async function exploreModel(given: ExploreArguments, command: string): Promise<n
   return untilInterrupted(terminal, explorer);
 }
 
-/** The command line that explores the same model again. The page shows this command, because the links on the page only work for this model. */
+/** Returns the command line that reopens the explorer on the same model. The page displays it, because the page's links only work for that model. */
 function commandOf(explore: Command): string {
   const given = explore.options.filter((option) => explore.getOptionValueSource(option.attributeName()) === 'cli');
   const words = given.map((option) => {

@@ -81,7 +81,7 @@ async function nightlyCommand(given: NightlyArguments, command: Command): Promis
   const { folder } = left ?? createNight(given.nightsDir, plan);
   const letGo = await holdNight({ folder, plan });
   try {
-    // The night's folder is read again, because another process may have added results in the meantime.
+    // Reread the night's folder, because another process may have added results in the meantime.
     const night = readNight(folder);
     writeBatches(night);
     if (left !== null)
@@ -102,7 +102,7 @@ async function nightlyCommand(given: NightlyArguments, command: Command): Promis
 /** The options that may differ when an unfinished night is resumed, because they do not affect what the night tests. */
 const changeable = ['resume', 'parallel', 'ledger', 'nightsDir', 'json'];
 
-/** Throws a UsageError if the options on the command line differ from those of the night that is resumed. */
+/** Throws a UsageError if the command-line options differ from those of the night being resumed. */
 function checkIsMeant({ folder, plan }: StoredNight, command: Command): void {
   for (const option of command.options) {
     const name = option.attributeName();
@@ -126,7 +126,7 @@ async function planOf(
 ): Promise<StoredPlan> {
   const startedAt = new Date();
   const possible = backendOf((await askedSystem(given.system))?.definition ?? ownSystem);
-  // The night also starts if the system needs a Docker engine and none answers. The night's page then reports the problem.
+  // Start the night even if the system needs a Docker engine and none is reachable. The night's page will report the problem.
   const isDocker =
     possible === 'docker' || (given.backend !== 'sim' && (await resolveBackend(possible, say)) === 'docker');
   const shard = shardOf(given.shard);
@@ -145,7 +145,7 @@ async function planOf(
     versions: versions(),
     machines: [`${availableParallelism()} cores, ${Math.round(totalmem() / 2 ** 30)} GB`],
     command: ['raft-chaos', ...process.argv.slice(2).map(shellWord)].join(' '),
-    // All shards of a night compute the same seed, without any communication.
+    // All shards of a night derive the same seed without coordinating.
     seed:
       given.seed === undefined
         ? Number(startedAt.toISOString().slice(0, 10).replaceAll('-', ''))
@@ -159,7 +159,7 @@ async function planOf(
   };
 }
 
-/** The tests for known failures. Each one repeats a failed run of an earlier night once. */
+/** Returns a test for each known failure. Each test repeats a failed run from an earlier night once. */
 async function knownTests(
   known: readonly KnownFailure[],
   isDocker: boolean,
@@ -184,7 +184,7 @@ interface MadeRuns {
   readonly interrupted: boolean;
 }
 
-/** Makes the remaining runs. If a run cannot be stored, it waits for the current runs and then rejects. */
+/** Executes the remaining runs. If a run cannot be stored, waits for the runs in progress and then rejects. */
 async function runsOf(
   terminal: Terminal,
   night: StoredNight,

@@ -52,7 +52,7 @@ export function configure(command: Command, exit: (status: number) => void): voi
 
 async function replayCommand(path: string, given: ReplayArguments): Promise<number> {
   const terminal = new Terminal();
-  // `runs/latest` is replaced by the folder that it points to, because another run may move this link.
+  // Resolve symlinks now, because another run may repoint `runs/latest`.
   const folder = existsSync(path) ? relative(process.cwd(), realpathSync(path)) : path;
   const times = integerOption('--times', given.times, 1, 10_000);
   await askedNemeses(given.nemesis);
@@ -81,7 +81,7 @@ async function replayCommand(path: string, given: ReplayArguments): Promise<numb
   return status;
 }
 
-/** The reasons why the replay may behave differently from the original run. */
+/** Returns the reasons why the replay may behave differently from the original run. */
 function doubts(test: TestRecord): readonly string[] {
   const now = versions();
   const differing = ['raft-chaos', 'program'].filter((part) => test.versions[part] !== now[part]);
@@ -103,7 +103,7 @@ interface Outcome {
   readonly json: Readonly<Record<string, unknown>>;
 }
 
-/** Repeats the faults of the original run, with the same targets and times. */
+/** Replays the original run's faults, with the same targets and timing. */
 function replayInDocker(folder: string): Replay {
   const original = readOriginal(folder);
   const { test, plan } = original;
@@ -114,7 +114,7 @@ function replayInDocker(folder: string): Replay {
   };
 }
 
-/** Repeats a simulated run exactly, which needs only its seed and the same program. */
+/** Replays a simulated run exactly. This requires only its seed and the same program. */
 function exactReplay(folder: string, original: SimulatedOriginal): Replay {
   const { test } = original;
   const compare = mayHaveChanged(test) ? {} : { compare: (run: StoredRun) => differenceFrom(folder, original, run) };
@@ -125,15 +125,12 @@ function exactReplay(folder: string, original: SimulatedOriginal): Replay {
   };
 }
 
-/**
- * Whether the program of the nodes may have changed since the original run. For a user's program the answer is always yes, because nobody knows all
- * its files.
- */
+/** Whether the node program may have changed since the original run. Always true for a user's program, because its full set of files is unknown. */
 function mayHaveChanged({ options, versions }: TestRecord): boolean {
   return options.foreign !== null || isOfAnotherProgram(versions);
 }
 
-/** The error if a simulated run differs from its original although the program is the same; otherwise null. */
+/** Returns an error if a simulated replay diverges from the original run even though the program is unchanged, or null otherwise. */
 function differenceFrom(
   folder: string,
   { historySha256, damage }: SimulatedOriginal,

@@ -50,7 +50,7 @@ export function configure(command: Command, exit: (status: number) => void): voi
     .action(async (given: RunCommandArguments) => exit(await runCommand(given)));
 }
 
-/** Makes the runs that the options ask for. Resolves to the exit status. */
+/** Executes the runs specified by the options. Resolves to the exit status. */
 export async function runCommand(asIs: RunCommandArguments): Promise<number> {
   const terminal = new Terminal();
   const system = await askedSystem(asIs.system);
@@ -111,7 +111,7 @@ async function runInTurn(
     const finished = await runAndReport(terminal, request);
     statuses.push(finished.status);
     runs.push(finished.json);
-    // No further run starts if nodes of this run were left running for the user to inspect.
+    // Stop here if this run's nodes were left running for the user to inspect.
     if ((finished.run?.detached.length ?? 0) > 0) break;
     if (!json && count > 1) terminal.say(`${statuses.length} of ${count} runs done`);
   }

@@ -64,7 +64,7 @@ async function shrinkCommand(path: string, given: ShrinkArguments, checkOptions:
   await askedNemeses(given.nemesis);
   await askedWorkload(given.workload);
   const isFile = statSync(path, { throwIfNoEntry: false })?.isFile() === true;
-  // `runs/latest` is replaced by the folder that it points to now, because this link will soon point to the shrunk run.
+  // Resolve symlinks now, because `runs/latest` will soon point to the shrunk run.
   const from = existsSync(path) ? relative(process.cwd(), realpathSync(path)) || '.' : path;
   const { status, json } = isFile
     ? await shrinkFile(terminal, from, given, checkOptions, budgetMs)
@@ -90,16 +90,16 @@ async function shrinkFile(
     checkOptions: ({ operations: left, results: found }) => {
       const words = [...checkOptions, ...meaningOf(format, given)];
       const { summary } = judgeHistory(left, { ...asked, ...semanticsOf({ ...asked, format }), format: 'jsonl' });
-      // `words` also contains options for the meaning of null. Some models define their own meaning, so these options are used only if the verdict
-      // stays the same.
+      // `words` includes the options that control how null is interpreted. Some models define their own interpretation, so use these options only if
+      // they leave the verdict unchanged.
       return summary === found.summary ? words : checkOptions;
     },
   });
 }
 
 /**
- * The options that preserve the meaning of null and of failed operations. They are needed because the smaller history is written in another format
- * than the original.
+ * Returns the options that preserve the semantics of null and of failed operations. They are needed because the shrunk history is written in a
+ * different format from the original.
  */
 function meaningOf(format: HistoryFormat, { nilRead, failedCas }: ShrinkArguments): readonly string[] {
   const [its, ours] = [formatSemantics[format], formatSemantics.jsonl];
@@ -109,7 +109,7 @@ function meaningOf(format: HistoryFormat, { nilRead, failedCas }: ShrinkArgument
   ];
 }
 
-/** The options of `shrink` that can also be used with the folder of a run in Docker. All other options for checks are only for history files. */
+/** The only checker options that `shrink` accepts for a Docker run folder. All others apply only to history files. */
 const searchLimits = ['--memory', '--time'];
 
 async function shrinkFolder(

@@ -6,28 +6,30 @@ import { patientTimeout } from '../../base/real/patience.ts';
 import type { AgentCalls, AgentOperation, AgentReply } from './agent/protocol.ts';
 
 /**
- * The controller's connection to the standard streams of a node's agent. If the connection ends, by `close` or because the controller dies, the
- * Docker engine closes the agent's input, and the agent and its node stop.
+ * The controller's connection to the standard streams of a node's agent. When `close` is called or the controller dies, the Docker engine closes the
+ * agent's stdin, which stops both the agent and its node.
  */
 export interface AgentLink {
   /**
-   * Sends a request. Requests arrive in the order of the calls. Rejects with the agent's own error, with `agent-lost` if the agent or the
-   * engine is gone, or with `agent-timeout`.
+   * Sends a request. Requests are delivered in call order. Rejects with the agent's own error, with `agent-lost` if the connection to the agent or
+   * the engine is lost, or with `agent-timeout`.
    */
   request<Op extends AgentOperation>(op: Op, params: AgentCalls[Op]['params']): Promise<AgentCalls[Op]['answer']>;
   /**
-   * Starts a relay in the agent's container, which forwards connections to the node. Resolves to the relay's standard streams. The relay ends when
-   * they are closed.
+   * Starts a relay in the agent's container to forward connections to the node. Resolves to the relay's standard streams. Closing them stops the
+   * relay.
    */
   relay(): Promise<Duplex>;
-  /** Closes the connection to the agent. Resolves when no agent is being started any more. */
+  /** Closes the connection to the agent. Resolves once no agent startup is in progress. */
   close(): Promise<void>;
 }
 
 const relayCommand = ['node', '/app/dist/cluster/docker/agent/relay.js'];
 const replyTimeoutMs = 10_000;
 
-/** Connects to the agent in a container. Must be called before the container starts, because the engine only forwards later output. */
+/**
+ * Attaches to the agent in a container. Must be called before the container starts, because the engine forwards only output produced after attaching.
+ */
 export async function attachAgent(docker: Docker, containerId: string, node: string): Promise<AgentLink> {
   const container = docker.getContainer(containerId);
   const stream = await container.attach({ stream: true, hijack: true, stdin: true, stdout: true, stderr: true });
@@ -72,7 +74,7 @@ export async function attachAgent(docker: Docker, containerId: string, node: str
         };
         const settle = (reply: AgentReply) => {
           done();
-          // The cast is safe, because controller and agent use the same type `AgentCalls`.
+          // The cast is safe because the controller and the agent share the `AgentCalls` type.
           if (reply.ok) resolve(reply.answer as AgentCalls[typeof op]['answer']);
           else reject(errorOf(reply, node));
         };

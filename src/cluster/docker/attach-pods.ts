@@ -23,10 +23,10 @@ export interface AttachRequest {
   readonly portOf: (node: string) => number;
   readonly labels: Labels;
   readonly agentImage: string;
-  /** Receives the watch over the containers as soon as it exists. The caller must close it. */
+  /** Receives the container watch as soon as it is created. The caller must close it. */
   readonly watching: (watch: NodeWatch) => void;
   readonly ended: (exit: NodeExit) => void;
-  /** Called when a container was restarted. Its new agent knows no faults yet, and its address may have changed. */
+  /** Called after a container restarts. Its new agent has no faults applied yet, and its address may have changed. */
   readonly startedAgain: (node: string) => Promise<void>;
   readonly faultsAt: (node: string) => LinkFaultsAt;
   readonly linked: (node: string, link: GuestAgent) => void;
@@ -34,10 +34,10 @@ export interface AttachRequest {
 }
 
 /**
- * Starts an agent in the namespaces of each existing container, so that it can cut links and observe the node. An agent ends with its
- * container, so every restart of a container gets a new agent.
+ * Starts an agent in each existing container's namespaces, where it can cut links and observe the node. An agent exits with its container, so a new
+ * one is started after every restart.
  *
- * Resolves to the nodes; their `host` always returns the current address. Settles only when no more containers are being created.
+ * Resolves to the nodes, whose `host` property always returns the current address. Does not settle while any container is still being created.
  */
 export async function attachPods(engine: Engine, request: AttachRequest): Promise<readonly PlannedNode[]> {
   const { docker } = engine;
@@ -52,7 +52,7 @@ export async function attachPods(engine: Engine, request: AttachRequest): Promis
       guests.get(exit.node)?.ended();
       request.ended(exit);
     },
-    // An error is ignored here, because the next request to the agent reports it.
+    // Ignore errors here, because the next request to the agent will report them.
     started: (node) =>
       void guests
         .get(node)
@@ -104,10 +104,10 @@ export async function attachPods(engine: Engine, request: AttachRequest): Promis
   });
 }
 
-/** Stands for the address of a stopped container, which has none. No packets come from it or reach it. */
+/** A placeholder address for a stopped container, which has none. No packets are sent from it or delivered to it. */
 const noAddress = '255.255.255.255';
 
-/** The answers that are used instead of the agent's while the node's container is stopped. */
+/** The replies used in place of the agent's while the node's container is stopped. */
 const answersWithoutAgent: { readonly [Op in AgentOperation]?: AgentCalls[Op]['answer'] } = {
   links: null,
   traffic: {},
@@ -120,14 +120,14 @@ const answersWithoutAgent: { readonly [Op in AgentOperation]?: AgentCalls[Op]['a
   time: null,
 };
 
-/** The maximum number of attempts to reach or replace an agent that does not start or does not answer. */
+/** The maximum number of attempts to reach or replace an agent that fails to start or respond. */
 const mostTries = 5;
 const pauseMs = 100;
 
-/** The HTTP status with which the engine refuses to kill a stopped container. */
+/** The HTTP status that the engine returns when asked to kill a stopped container. */
 const statusOfNotRunning = 409;
 
-/** The agent in a container that the harness did not create. When the container restarts, a new agent takes the place of the old one. */
+/** The agent for a container that the harness did not create. Each time the container restarts, a new agent replaces the old one. */
 export class GuestAgent implements AgentLink {
   readonly needsFreezer = true;
   readonly #docker: Docker;
@@ -139,7 +139,7 @@ export class GuestAgent implements AgentLink {
   #agentsMade = 0;
   readonly #inOrder = serialQueue();
   #isClosed = false;
-  /** The node's address in each network. Empty while the container is stopped, because another container may get its addresses. */
+  /** The node's address on each network. Empty while the container is stopped, because its addresses may be reassigned to another container. */
   addresses: Readonly<Record<string, string>> = {};
   #lastAddress = noAddress;
 
@@ -158,8 +158,8 @@ export class GuestAgent implements AgentLink {
   }
 
   /**
-   * Makes sure that the running container has exactly one agent. Two agents would compete for the same port. This function is called when the engine
-   * reports the start of the container, and when a request to the agent gets no answer. Both often happen at the same time.
+   * Ensures that the running container has exactly one agent, since two would compete for the same port. Called when the engine reports that the
+   * container has started, and when the agent fails to respond to a request. The two often coincide.
    */
   attach(): Promise<void> {
     return this.#inOrder(async () => {
@@ -167,12 +167,12 @@ export class GuestAgent implements AgentLink {
       this.addresses = await addressesOf(this.#docker, this.#service, this.#network);
       this.#lastAddress = this.address;
       if (!(await this.#hasAgent())) {
-        // The old agent may still run and only be too busy to answer. It is stopped first, because it would keep its port.
+        // The old agent may still be running, just too busy to respond. Stop it first to free its port.
         await this.#agent.then((agent) => agent.close()).catch(() => undefined);
         if (this.#isClosed) return;
         this.#agent = this.#startAgent();
       }
-      // `startedAgain` updates the other agents. It is not awaited, so that the new agent can start at the same time.
+      // `startedAgain` updates the other agents. Do not await it, so that the new agent can start concurrently.
       this.#request.startedAgain(this.#service.name).catch(() => undefined);
       const agent = await this.#agent;
       if (this.#isClosed) await agent.close();
@@ -195,7 +195,7 @@ export class GuestAgent implements AgentLink {
     return startGuestAgent(this.#docker, { node, guestOf: id, containerName, image: agentImage, labels });
   }
 
-  /** Called when the container has stopped, and its agent with it. */
+  /** Called when the container, and therefore its agent, has stopped. */
   ended(): void {
     this.addresses = {};
   }
@@ -208,15 +208,15 @@ export class GuestAgent implements AgentLink {
       return await (await this.#agent).request(op, params);
     } catch (thrown) {
       return this.#afterAttaching(thrown, answersWithoutAgent[op] as AgentCalls[Op]['answer'] | undefined, (agent) =>
-        // The list of faults is computed again, because it may have changed since the first attempt.
+        // Recompute the faults, because they may have changed since the first attempt.
         agent.request(op, op === 'links' ? (this.#request.faultsAt(this.#service.name) as typeof params) : params),
       );
     }
   }
 
   /**
-   * Repeats a failed request with a new agent, because the old agent may have died, alone or with its container. Resolves to `otherwise` if the
-   * container is not running. There are several attempts, because the engine reports the end of a container late.
+   * Retries a failed request with a new agent, because the old one may have died, either on its own or with its container. Resolves to `otherwise` if
+   * the container is not running. Makes several attempts, because the engine is slow to report container exits.
    */
   async #afterAttaching<T>(
     first: unknown,
@@ -241,7 +241,7 @@ export class GuestAgent implements AgentLink {
     throw failure;
   }
 
-  /** Sends SIGKILL through the engine instead of the agent, because the first process of a container ignores signals from inside the container. */
+  /** Sends SIGKILL through the engine rather than the agent, because a container's PID 1 ignores signals sent from inside the container. */
   async signal(signal: NodeSignal): Promise<number> {
     assert(signal === 'SIGKILL', 'other signals would end the restart policy of the container');
     const { starts } = this.#life;
@@ -250,7 +250,7 @@ export class GuestAgent implements AgentLink {
       return 1;
     } catch (thrown) {
       if (engineStatus(thrown) === statusOfNotRunning) return 0;
-      // A busy engine may report an error although it killed the container. The container may even be running again.
+      // A busy engine may report an error even though it killed the container, which may already have restarted.
       const hasEnded = !this.#life.alive || this.#life.starts > starts || !(await this.#isRunning());
       if (!hasEnded) throw thrown;
       return 1;
@@ -282,7 +282,7 @@ export class GuestAgent implements AgentLink {
     return relayed().catch((thrown) => this.#afterAttaching(thrown, undefined, (agent) => agent.relay()));
   }
 
-  /** Closes the connection to the agent. Resolves when no agent is being started any more. */
+  /** Closes the connection to the agent. Resolves once no agent startup is in progress. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#agent.then((agent) => agent.close()).catch(() => undefined);

@@ -8,16 +8,19 @@ import type Docker from 'dockerode';
 import { asChaosError, ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
 import { engineMessage, engineStatus, prepareTestcontainers, workDone } from './engine.ts';
 
-/** The image on which all others are built. It needs Node.js, and for the agent either nft and iptables, or apt-get to install them. */
+/**
+ * The image that all other images are built from. It must contain Node.js. For the agent, it must also contain nft and iptables, or apt-get to
+ * install them.
+ */
 export interface BaseImage {
   readonly reference: string;
   readonly id: string;
 }
 
 /**
- * Finds the base image: the one named in RAFT_CHAOS_BASE_IMAGE; otherwise the default, from the engine or a registry; otherwise one built
- * on this machine from Debian packages. Images that the engine already has are used without asking a registry. Rejects with
- * `no-base-image`.
+ * Finds the base image. Uses the image named by RAFT_CHAOS_BASE_IMAGE if that is set. Otherwise uses the default image, from the engine or a
+ * registry, and falls back to building one locally from Debian packages. Images already in the engine are used without contacting a registry. Rejects
+ * with `no-base-image` on failure.
  */
 export async function baseImage(
   docker: Docker,
@@ -46,7 +49,7 @@ export async function baseImage(
   return existing(docker, assembled);
 }
 
-/** Finds an image in the engine, or pulls it from a registry. Rejects with `no-image`. */
+/** Finds an image in the engine, or pulls it from a registry. Rejects with `no-image` if both fail. */
 export async function availableImage(
   docker: Docker,
   reference: string,
@@ -68,7 +71,7 @@ export async function availableImage(
   );
 }
 
-/** The image with this name in the engine, or null. */
+/** Looks up an image in the engine by name. Resolves to null if it is not there. */
 export async function findImage(docker: Docker, reference: string): Promise<BaseImage | null> {
   try {
     return { reference, id: (await docker.getImage(reference).inspect()).Id };
@@ -86,8 +89,8 @@ const suite = 'bookworm';
  */
 const packages = ['libstdc++6', 'nftables', 'iptables', 'iproute2'];
 /**
- * The time limit for the first answer of an image registry, in milliseconds. Without a limit, a firewall that drops packets would block the start for
- * ever.
+ * How long to wait for an image registry's first response, in milliseconds. Without a timeout, a firewall that drops packets would block startup
+ * forever.
  */
 const registryAnswerMs = 20_000;
 
@@ -119,7 +122,7 @@ async function pull(docker: Docker, reference: string): Promise<Outcome<BaseImag
   return success(await existing(docker, reference));
 }
 
-/** Pulls an image with the credentials of `docker login`, which testcontainers can find. Resolves to null if that fails too. */
+/** Pulls an image through testcontainers, which can find the `docker login` credentials. Resolves to null on failure. */
 async function pullWithLogin(docker: Docker, reference: string): Promise<BaseImage | null> {
   prepareTestcontainers();
   const { getContainerRuntimeClient, ImageName } = await import('testcontainers');
@@ -127,7 +130,7 @@ async function pullWithLogin(docker: Docker, reference: string): Promise<BaseIma
     const client = await getContainerRuntimeClient();
     await client.image.pull(ImageName.fromString(reference));
   } catch {
-    // The error of the first attempt, without credentials, is reported instead.
+    // The caller reports the error from the first, unauthenticated attempt instead.
   }
   return findImage(docker, reference);
 }
@@ -143,7 +146,7 @@ async function assemble(docker: Docker, reference: string): Promise<void> {
       `--include=${packages.join(',')}`,
       `--customize-hook=upload '${await realpath(process.execPath)}' /usr/local/bin/node`,
       '--customize-hook=chmod 755 "$1/usr/local/bin/node"',
-      // Checks that the Node.js binary finds its libraries, so that the build fails here and not later in every node.
+      // Check that the Node.js binary can load its libraries, so that a problem fails the build rather than every node later on.
       '--customize-hook=chroot "$1" node --version >/dev/null',
       suite,
       archive,

@@ -4,15 +4,15 @@ import { join, relative, sep } from 'node:path';
 import tar from 'tar-stream';
 import { ChaosError } from '../../base/errors.ts';
 
-/** The files that an image is built from, including the Dockerfile, by their paths in the build context. */
+/** The files that an image is built from, including the Dockerfile, keyed by their paths in the build context. */
 export type BuildContext = ReadonlyMap<string, ContextFile>;
 
-/** A text, a copy of a file on this machine, or a symbolic link. */
+/** Inline text, a copy of a local file, or a symbolic link. */
 export type ContextFile = { readonly text: string } | { readonly source: string } | { readonly link: string };
 
 /**
- * Collects a Dockerfile, and local files and folders. `sources` maps the path in the image's build context to the path on this machine.
- * Rejects with `not-built` if one is missing.
+ * Creates a build context from a Dockerfile and local files and folders. `sources` maps build context paths to local paths. Rejects with `not-built`
+ * if a source is missing.
  */
 export async function contextOf(dockerfile: string, sources: Readonly<Record<string, string>>): Promise<BuildContext> {
   const all = { ...sources, Dockerfile: dockerfile };
@@ -20,7 +20,7 @@ export async function contextOf(dockerfile: string, sources: Readonly<Record<str
   return new Map(found.flat());
 }
 
-/** A hash of all files in the build context and of `settings`, which is everything else that the image depends on. */
+/** Hashes all files in the build context together with `settings`, which covers everything else the image depends on. */
 export async function contextDigest(context: BuildContext, settings: string): Promise<string> {
   const hash = createHash('sha256').update(`${settings}\n`);
   for await (const { name, mode, linkname = '', bytes } of entriesOf(context)) {
@@ -29,7 +29,7 @@ export async function contextDigest(context: BuildContext, settings: string): Pr
   return hash.digest('hex').slice(0, 16);
 }
 
-/** The build context as a tar archive, which is read as fast as the engine takes it. */
+/** Streams the build context as a tar archive, reading files only as fast as the engine consumes them. */
 export function contextArchive(context: BuildContext): NodeJS.ReadableStream {
   const archive = tar.pack();
   const fill = async (): Promise<void> => {
@@ -41,7 +41,7 @@ export function contextArchive(context: BuildContext): NodeJS.ReadableStream {
     archive.finalize();
   };
   fill().catch((thrown: Error) => archive.destroy(thrown));
-  // The cast is safe: the archive is a readable stream, but its type is declared by another package.
+  // The cast is safe: the archive is a readable stream, but its type comes from a different package.
   return archive as unknown as NodeJS.ReadableStream;
 }
 
@@ -53,7 +53,7 @@ interface Entry {
   readonly bytes: Buffer;
 }
 
-/** The number of files that are read at the same time. Most files are small, so they fit into memory together. */
+/** The number of files to read concurrently. Most files are small, so a batch fits in memory. */
 const groupSize = 64;
 
 async function* entriesOf(context: BuildContext): AsyncGenerator<Entry> {
@@ -67,11 +67,14 @@ async function entryOf(name: string, file: ContextFile): Promise<Entry> {
   if ('text' in file) return { name, type: 'file', mode: 0o644, bytes: Buffer.from(file.text) };
   if ('link' in file) return { name, type: 'symlink', mode: 0o777, linkname: file.link, bytes: Buffer.alloc(0) };
   const [{ mode }, bytes] = await Promise.all([stat(file.source), readFile(file.source)]);
-  // Only the permission to execute is kept, because the other permission bits depend on how the file came to this machine.
+  // Keep only the execute bit, because the other permission bits depend on how the file was copied to this machine.
   return { name, type: 'file', mode: (mode & 0o100) === 0 ? 0o644 : 0o755, bytes };
 }
 
-/** A file, or all files and symbolic links in a folder, with their paths in the build context. `place` is the path of the file or folder there. */
+/**
+ * Lists a single file, or all files and symbolic links in a folder, with their paths in the build context. `place` is the build context path of
+ * `source`.
+ */
 export async function filesAt(source: string, place: string): Promise<readonly [string, ContextFile][]> {
   const found = await stat(source).catch((cause: unknown) => {
     throw notBuilt(source, cause);
@@ -88,7 +91,7 @@ export async function filesAt(source: string, place: string): Promise<readonly [
   );
 }
 
-/** The path from a folder to a file in it. Build contexts have slashes on every machine. */
+/** Returns a file's path relative to a folder. Always uses forward slashes, as build contexts do on every platform. */
 export function pathFrom(folder: string, path: string): string {
   return relative(folder, path).split(sep).join('/');
 }

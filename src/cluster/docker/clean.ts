@@ -5,13 +5,13 @@ import { type Removed, removeFromEngines } from './removal.ts';
 export interface CleanReport {
   readonly removed: readonly Removed[];
   readonly kept: readonly { readonly run: string; readonly reason: string }[];
-  /** One error for each engine that did not answer. Such an engine may still have containers and networks of old runs. */
+  /** One error for each engine that did not respond. These engines may still hold containers and networks from old runs. */
   readonly silent: readonly string[];
 }
 
 /**
- * Removes the containers and networks of runs whose controller is dead, or of all runs with `all`. It recognizes them by the labels of this harness
- * and removes nothing else. Images are kept as a cache. Rejects with `no-engine` if no engine answers.
+ * Removes the containers and networks of runs whose controller is dead, or of all runs if `all` is set. Only resources with this harness's labels are
+ * removed. Images are kept as a cache. Rejects with `no-engine` if no engine responds.
  */
 export async function cleanDocker(
   options: { readonly all?: boolean; readonly engines?: readonly string[] } = {},
@@ -28,7 +28,7 @@ export async function cleanDocker(
   return { removed, kept, silent };
 }
 
-/** The engines that answer, and the errors of the others. Rejects only if none answers. */
+/** Returns the engines that respond, and an error for each one that does not. Rejects only if none responds. */
 async function answering(addresses: readonly string[]): Promise<{ engines: Engines; silent: readonly string[] }> {
   const given = addresses.length === 0 ? [undefined] : addresses;
   const asked = await Promise.allSettled(given.map((address) => connectEngine(address)));
@@ -47,8 +47,8 @@ interface FoundCluster {
 }
 
 /**
- * The time for which a new cluster without a running agent is not removed, in milliseconds. It applies if the controller runs on another machine,
- * because that controller may still be starting the cluster.
+ * The grace period in milliseconds before a new cluster with no running agent may be removed. It applies when the controller is on another machine,
+ * where it may still be starting the cluster.
  */
 const startupGraceMs = 120_000;
 
@@ -60,7 +60,7 @@ function reasonToKeep(cluster: FoundCluster): string | null {
     case 'dead':
       return null;
     case 'unknown':
-      // Agents end with their controller, so running agents prove that a controller on another machine is alive.
+      // Agents exit with their controller, so a running agent proves that the remote controller is alive.
       if (cluster.agentRuns) return `its agents are running, so ${owner} is`;
       return Date.now() - cluster.createdMs < startupGraceMs ? `${owner} may be starting it` : null;
   }

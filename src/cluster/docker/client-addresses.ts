@@ -29,7 +29,7 @@ export interface ClientAddresses {
   close(): void;
 }
 
-/** Decides how clients reach the nodes. `portOf` returns the port of each node's program. */
+/** Decides how clients reach the nodes. `portOf` returns the port that a node's program listens on. */
 export async function clientAddresses(
   asked: ClientAddressKind,
   nodes: readonly ReachedNode[],
@@ -64,12 +64,9 @@ export async function clientAddresses(
 const reachWithinMs = 1000;
 const askEveryMs = 20;
 
-/**
- * Whether packets from this machine reach the node. The node's agent must confirm that they arrived, because another machine may have the same
- * address.
- */
+/** Whether packets from this machine reach the node. The node's agent must confirm receipt, because another machine may have the same address. */
 async function isReachable({ address, link }: ReachedNode): Promise<boolean> {
-  // The number that identifies this test. It is much larger than the numbers of the tests between agents, so they cannot be confused.
+  // The round number for this probe. It is far larger than those used between agents, so the two cannot collide.
   const round = randomInt(2 ** 32, 2 ** 47);
   const socket = createSocket('udp4').on('error', () => undefined);
   try {
@@ -84,8 +81,8 @@ async function isReachable({ address, link }: ReachedNode): Promise<boolean> {
 }
 
 /**
- * Forwards connections from a local port to a node. It accepts every connection, and resets the connection if the node refuses. So a client never
- * gets the error "connection refused" for a request that might have arrived.
+ * Forwards connections from a local port to a node. It accepts every connection, and resets it if the node refuses. This ensures that a client never
+ * sees "connection refused" for a request that might have been delivered.
  */
 class Forwarder {
   readonly #node: ReachedNode;
@@ -97,7 +94,7 @@ class Forwarder {
     this.#node = node;
   }
 
-  /** Opens a local port that is forwarded to `port` of the node. */
+  /** Opens a local port that forwards to `port` on the node. */
   async listenFor(port: number): Promise<Address> {
     const listening = entryOf(this.#servers, port, () => this.#listen(port));
     const { address, port: own } = (await listening).address() as AddressInfo;
@@ -135,7 +132,7 @@ class Forwarder {
     );
   }
 
-  /** Starts the relay that carries all connections to the pod. If the relay ends, the next connection starts a new one. */
+  /** Starts the relay that carries all connections to the pod. If the relay exits, the next connection starts a new one. */
   async #begin(): Promise<ClientHttp2Session> {
     try {
       if (this.#isClosed) throw new ChaosError('stopped', 'the cluster has been stopped');

@@ -3,7 +3,10 @@ import type { ClockFaults } from '../cluster.ts';
 import { type ClockShifts, type NodeTime, trueClocks } from './agent/protocol.ts';
 import type { Pod } from './make-pods.ts';
 
-/** Makes the clocks of nodes wrong through their agents. Remembers how wrong they are, because the agent in an existing container ends with it. */
+/**
+ * Skews node clocks through their agents. The shifts are tracked here, because an agent attached to an existing container exits whenever that
+ * container stops.
+ */
 export class AgentClockFaults implements ClockFaults {
   readonly #podOf: (node: string) => Pod;
   readonly #shifts = new Map<string, ClockShifts>();
@@ -22,7 +25,7 @@ export class AgentClockFaults implements ClockFaults {
     return this.#podOf(node).link.request('time', {});
   }
 
-  /** Gives a new agent the clocks of its node. */
+  /** Reapplies a node's clock shifts after its agent has been replaced. */
   async renew(node: string): Promise<void> {
     if (this.#shifts.has(node)) await this.set(node, {});
   }

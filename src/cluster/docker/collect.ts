@@ -12,10 +12,10 @@ export const dataDirectory = '/data';
 const traceName = 'trace.jsonl';
 
 /**
- * Copies a node's output and files to `directory`: `stdout.log`, `stderr.log`, `trace.jsonl`, and below `data/` the files of its data directory whose
- * paths match `keep`. If `keep` is null, only the output is copied.
+ * Copies a node's output and files to `directory`: `stdout.log`, `stderr.log` and `trace.jsonl`. Files in the node's data directory whose paths match
+ * `keep` are copied to `data/`. If `keep` is null, only the output is copied.
  *
- * Works for dead nodes. After an upgrade a node has several containers, oldest first. Only output printed since `sinceS`, in seconds since 1970, is
+ * Also works for dead nodes. An upgraded node has several `containers`, oldest first. Only output printed since `sinceS` (Unix time in seconds) is
  * copied.
  */
 export async function collectNode(
@@ -37,17 +37,16 @@ export async function collectNode(
     if (keep === null) return;
     // After an upgrade, the last container has the current data.
     const container = present(containers.at(-1), 'a node has a container');
-    // The trace is copied separately and before the other files, because the archive of the whole directory is cut short if any file shrinks while it
-    // is read.
+    // Copy the trace first and separately, because an archive of the whole directory is truncated if any file shrinks while it is being read.
     await extract(container, `${dataDirectory}/${traceName}`, (path) =>
       path === traceName ? join(directory, traceName) : null,
     );
-    // The expression `^$` keeps nothing, because no path is empty. A database may have gigabytes, which need not be read for that.
+    // `^$` matches nothing, because no path is empty. Return early to avoid reading a database that may be gigabytes in size.
     if (keep.source === '^$') return;
     await extract(container, dataDirectory, (path) => {
       const inside = normalize(path).replace(/^data\//, '');
       if (inside === traceName || inside.startsWith('..') || inside.startsWith('/')) return null;
-      // `search` is used instead of `test`, because `test` continues after the previous match if the expression has the flag `g`.
+      // Use `search` rather than `test`, which resumes from the previous match if the regex has the `g` flag.
       if (inside.search(keep) < 0) return null;
       return join(directory, 'data', inside);
     });
@@ -62,7 +61,7 @@ export async function collectNode(
 export async function hasDataDirectory(container: Docker.Container): Promise<boolean> {
   try {
     const answer: NodeJS.ReadableStream = await container.infoArchive({ path: dataDirectory });
-    // The response is empty, but it must be read. Otherwise it would keep this process from exiting.
+    // The response is empty, but it must be consumed or it will keep this process alive.
     answer.resume();
     return true;
   } catch (thrown) {
@@ -71,7 +70,7 @@ export async function hasDataDirectory(container: Docker.Container): Promise<boo
   }
 }
 
-/** A tar archive of the container's data directory. Null if it has none. */
+/** Returns a tar archive of the container's data directory, or null if there is no such directory. */
 export async function dataArchiveOf(container: Docker.Container): Promise<NodeJS.ReadableStream | null> {
   try {
     return await container.getArchive({ path: dataDirectory });
@@ -82,8 +81,8 @@ export async function dataArchiveOf(container: Docker.Container): Promise<NodeJS
 }
 
 /**
- * The last informative lines that a container printed, and a note if the kernel killed it because memory ran out. For a container that
- * was restarted, only output since the restart counts.
+ * Returns the last informative lines of a container's output, plus a note if it was OOM-killed. For a restarted container, only output since the
+ * restart is included.
  */
 export async function lastWords(container: Docker.Container): Promise<string> {
   const { State } = await container.inspect();
@@ -96,7 +95,9 @@ export async function lastWords(container: Docker.Container): Promise<string> {
   return State.OOMKilled && !State.Running ? `${printed}\n(ended by the kernel: out of memory)`.trim() : printed;
 }
 
-/** Whether the kernel killed the container because memory ran out: its own limit, or the whole machine's. Null if neither. */
+/**
+ * Reports whether the container was OOM-killed, and if so, whether it hit its own memory limit or the machine ran out. Null if it was not OOM-killed.
+ */
 export async function lackedMemory(container: Docker.Container): Promise<'memory-limit' | 'machine-memory' | null> {
   const { State, HostConfig } = await container.inspect();
   if (!State.OOMKilled) return null;
@@ -106,8 +107,8 @@ export async function lackedMemory(container: Docker.Container): Promise<'memory
 async function output(container: Docker.Container, options: { tail?: number; since?: number } = {}): Promise<Output> {
   const log = await container.logs({ stdout: true, stderr: true, follow: false, ...options });
   const found: Output = { stdout: [], stderr: [] };
-  // The engine returns the log as a series of frames. Each frame has one byte for the stream (1 for stdout, 2 for stderr), three unused bytes, four
-  // bytes for the length, and then the text.
+  // The engine returns the log as a series of frames. Each frame consists of a stream byte (1 for stdout, 2 for stderr), three unused bytes, a
+  // four-byte length, and the text.
   for (let at = 0; at + 8 <= log.length; ) {
     const end = at + 8 + log.readUInt32BE(at + 4);
     (log[at] === 2 ? found.stderr : found.stdout).push(log.subarray(at + 8, end));

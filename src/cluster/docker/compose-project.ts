@@ -7,19 +7,20 @@ import { labelNames } from './engine.ts';
 import { insist } from './insist.ts';
 
 export interface ServiceContainer {
-  /** The name of the service, which is also the name of the node. */
+  /** The service name, which is also the node name. */
   readonly name: string;
   readonly id: string;
 }
 
 const projectLabel = 'com.docker.compose.project';
 const serviceLabel = 'com.docker.compose.service';
-/** The label with the number of a container among the replicas of its service, from 1. */
+/** The label that holds a container's one-based replica number. */
 const numberLabel = 'com.docker.compose.container-number';
 
 /**
- * Finds the container of each service. `orders-2` is the second container of the service `orders`, which has replicas. Rejects with `no-service` if
- * one is not running, with `unsuitable-service` if a name stands for several containers, and with `project-in-use` if another run is testing them.
+ * Finds each service's container. For a replicated service, a name such as `orders-2` selects the second replica of `orders`. Rejects with
+ * `no-service` if a service is not running, `unsuitable-service` if a name matches several containers, or `project-in-use` if another run is already
+ * testing them.
  */
 export async function findServices(
   docker: Docker,
@@ -56,20 +57,20 @@ export async function findServices(
   });
 }
 
-/** Whether the container with these labels is the node with this name. */
+/** Whether a container with these labels corresponds to the named node. */
 function isNamed(node: string, labels: Readonly<Record<string, string>>): boolean {
   const service = labels[serviceLabel];
   return node === service || node === `${service}-${labels[numberLabel]}`;
 }
 
-/** Whether the container was made by `docker-compose run`, not by `up`. */
+/** Whether the container was created by `docker-compose run` rather than `up`. */
 function isOneOff(labels: Readonly<Record<string, string>>): boolean {
   return labels['com.docker.compose.oneoff'] === 'True';
 }
 
 /**
- * The network in which clients reach each container: the one that it shares with most others. Rejects with `unsuitable-service` if containers
- * could bypass a partition, or if faults would also hit other containers.
+ * Picks the network on which clients reach each container: the one that it shares with the most other containers. Rejects with `unsuitable-service`
+ * if containers could bypass a partition, or if faults would also affect other containers.
  */
 export async function clientNetworks(
   docker: Docker,
@@ -108,7 +109,7 @@ function refuseNamespacesOfOthers(service: string, { NetworkMode = '', PidMode }
     throw unsuitable(service, `has the processes of ${PidMode}`, 'Faults would hit others too: leave out pid.');
 }
 
-/** The present address of a container in each of its networks. Rejects if it has none in the network of its clients. */
+/** Returns a container's current address on each of its networks. Rejects if it has no address on the client network. */
 export async function addressesOf(
   docker: Docker,
   { name, id }: ServiceContainer,
@@ -127,8 +128,8 @@ export async function addressesOf(
 }
 
 /**
- * Resumes and restarts containers that the harness did not create, so that they run as before. First it waits a few seconds for the
- * agents inside them to end, which then remove their packet filters.
+ * Unpauses and restarts containers that the harness did not create, leaving them running as before. First waits up to a few seconds for their agents
+ * to remove the packet filters and exit.
  */
 export async function restoreServices(
   docker: Docker,
@@ -149,7 +150,7 @@ const lookMs = 50;
 async function runAgain(container: Docker.Container): Promise<void> {
   const state = async () => (await container.inspect()).State;
   const { Paused, Running } = await state();
-  // The containers are only resumed and started, without any signal. The engine would treat a signal as a wish to stop them, and disable their
+  // Only unpause and start the container, without sending any signal. The engine would treat a signal as a stop request and disable the container's
   // restart policy.
   if (Paused) {
     await insist(

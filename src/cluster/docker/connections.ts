@@ -4,8 +4,8 @@ import type { Pod } from './make-pods.ts';
 import { overlaps, subnetOfAddress } from './network.ts';
 
 /**
- * Finds the connections that the nodes have opened. A container that is no node is named by its docker-compose service or its own name, and any other
- * machine by its address.
+ * Finds the connections that the nodes have opened. A container that is not a node is identified by its docker-compose service or container name. Any
+ * other host is identified by its address.
  */
 export async function connectionsOf(docker: Docker, pods: readonly Pod[]): Promise<readonly NodeConnection[]> {
   const containers = (await docker.listContainers()).flatMap(({ Names, Labels, NetworkSettings }) =>
@@ -24,7 +24,7 @@ export async function connectionsOf(docker: Docker, pods: readonly Pod[]): Promi
         if (to !== undefined) return to === node ? [] : [{ from: node, to, port, isOutside: false }];
         const container = containers.find(({ address }) => address === host);
         const own = subnetOfAddress(`${host}/32`);
-        // An address in a subnet of the containers that no container has now was probably that of a node before its restart.
+        // An unassigned address in a container subnet probably belonged to a node before it restarted.
         const isFormer =
           container === undefined && containers.some(({ subnet }) => subnet && own && overlaps(subnet, own));
         return isFormer ? [] : [{ from: node, to: container?.name ?? host, port, isOutside: true }];

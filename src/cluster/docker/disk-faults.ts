@@ -9,13 +9,13 @@ type Damage = { readonly kind: 'impaired'; readonly how: DiskImpairment } | ({ r
 
 const lookMs = 5;
 
-/** Breaks the disks of nodes through their agents. The nodes must have been started by the launcher. */
+/** Injects disk faults through the nodes' agents. The nodes must have been started by the launcher. */
 export class AgentDiskFaults implements DiskFaults {
   readonly #linkOf: (node: string) => AgentLink;
-  /** The damage by the name of its fault. */
+  /** Active disk damage, keyed by fault name. */
   readonly #damages = new Map<string, { readonly node: string; readonly damage: Damage }>();
 
-  /** Nodes that may have read a flipped bit, and have not ended since. */
+  /** Nodes that may have read a flipped bit and have not exited since. */
   readonly #misled = new Set<string>();
 
   constructor(linkOf: (node: string) => AgentLink) {
@@ -49,7 +49,10 @@ export class AgentDiskFaults implements DiskFaults {
     return counters;
   }
 
-  /** Lets the node's calls to its disk wait from the given one on. Resolves to that call, or to null if it does not come in time. */
+  /**
+   * Blocks the node's disk calls, starting with call number `atCall`. Resolves to a description of that call, or to null if the node does not reach
+   * it within `patienceMs`.
+   */
   async stopBefore(node: string, atCall: number, patienceMs: number): Promise<string | null> {
     const link = this.#linkOf(node);
     await link.request('stopDisk', { atCall });
@@ -64,7 +67,8 @@ export class AgentDiskFaults implements DiskFaults {
   }
 
   /**
-   * Whether the disk explains that a node has exited: it is broken, or the node has met a failure or a flipped bit before the disk was mended.
+   * Reports whether a disk fault explains a node's exit. Resolves to `broken` if the fault is still active, `mended` if the node hit an error or a
+   * flipped bit before the disk was repaired, and null otherwise.
    */
   async explains(node: string): Promise<'broken' | 'mended' | null> {
     const wasMisled = this.#misled.delete(node);

@@ -58,17 +58,17 @@ export interface DockerOptions {
   readonly system: SystemDefinition;
   /** The values of the system's own options, including defaults. */
   readonly systemOptions?: ClusterPlan['options'];
-  /** The environment with RAFT_CHAOS_BASE_IMAGE and RAFT_CHAOS_SUBNET. By default that of this process. */
+  /** The environment from which RAFT_CHAOS_BASE_IMAGE and RAFT_CHAOS_SUBNET are read. Defaults to `process.env`. */
   readonly environment?: NodeJS.ProcessEnv;
-  /** The engines of a Docker Swarm that share the nodes. By default the engine of DOCKER_HOST runs them all. */
+  /** The Docker Swarm engines to spread the nodes across. By default, all nodes run on the engine at DOCKER_HOST. */
   readonly engines?: readonly string[];
-  /** How clients reach the nodes. By default `auto`. */
+  /** How clients reach the nodes. Defaults to `auto`. */
   readonly clientAddresses?: ClientAddressKind;
-  /** Whether faults of disks and power are needed. By default they are not possible, because they make the nodes slower. */
+  /** Whether to enable disk and power faults. Off by default, because supporting them slows the nodes down. */
   readonly hurtsDisks?: boolean;
 }
 
-/** Time limit for requests to nodes while the cluster starts. */
+/** The timeout for requests to nodes during cluster startup. */
 const questionTimeoutMs = 2000;
 
 /** A cluster of Docker containers. If the system is a docker-compose project, its existing containers are the nodes. */
@@ -103,7 +103,7 @@ export class DockerCluster implements Cluster {
   #restorePriority = (): void => undefined;
   #watchdog: Promise<Watchdog> | null = null;
   #clientAddresses: ClientAddresses | null = null;
-  /** The docker-compose containers that are the nodes. Null if the cluster creates its own containers. */
+  /** The docker-compose containers used as nodes, or null if the cluster creates its own. */
   #services: readonly ServiceContainer[] | null = null;
 
   constructor(options: ClusterOptions, dockerOptions: DockerOptions) {
@@ -129,10 +129,10 @@ export class DockerCluster implements Cluster {
       startedAgain: (node) => this.clocks.renew(node),
     });
     this.machine = new AgentMeter(this.#made.links);
-    // The nodes of a docker-compose project are not paused by signals. Signals would go through the engine, which would disable the restart policy of
-    // the container.
+    // docker-compose nodes cannot be paused with signals. The signals would go through the engine, which would disable the container's restart
+    // policy.
     this.pauseMethods = isProject(system.image) ? ['freezer'] : ['freezer', 'signal'];
-    // The nodes of a docker-compose project cannot be detached. Their containers keep running after the run anyway.
+    // docker-compose nodes cannot be detached. Their containers outlive the run anyway.
     this.detach = isProject(system.image) ? null : () => this.#detach();
     this.partitions = {
       cut: async (fault, links) => this.#started().cut(fault, links),
@@ -177,7 +177,7 @@ export class DockerCluster implements Cluster {
     const [first] = engines;
     this.#made.throwIfStopped();
     this.#engines = engines;
-    // This process gets a higher priority, because the clients run in it. If it had to wait for a processor, the nodes would look slow.
+    // Raise this process's priority, because it runs the clients. If it were starved of CPU, the nodes would appear slow.
     this.#restorePriority = raisePriority();
     this.#services = isProject(system.image)
       ? await findServices(first.docker, system.image.compose, this.nodes)
@@ -219,10 +219,10 @@ export class DockerCluster implements Cluster {
 
   call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void {
     assert(this.nodes.includes(node), () => `${node} is a node of this cluster`);
-    // A call to a dead node fails here, without a connection. A forwarded port would accept the connection, and the client could not be sure that its
-    // request never arrived.
+    // Fail calls to a dead node without connecting. A forwarded port would accept the connection, so the client could not be sure that its request
+    // was never delivered.
     const pod = this.#made.pod(node);
-    // A node without power answers nothing.
+    // A powered-off node does not refuse connections. It stays silent.
     const isReachable = pod?.life.alive === true || pod?.process.isPowerOff === true;
     if (isReachable && this.#clientAddresses !== null)
       outsideOfDrivers(() => this.#client.call(this.clientAddress(node), request, timeoutMs, done));
@@ -231,7 +231,7 @@ export class DockerCluster implements Cluster {
 
   async healAll(): Promise<void> {
     const links = this.#started();
-    // All nodes are healed, even if this fails for some of them.
+    // Try to heal every node, even if some attempts fail.
     const healed = await Promise.allSettled([
       links.healAll(),
       this.clocks.healAll(),
@@ -286,7 +286,8 @@ export class DockerCluster implements Cluster {
     const isOwn = this.#services === null;
     const collected = await Promise.allSettled(
       this.#made.pods.map(async (pod) => {
-        // The engine must answer before anything is copied. A request to an unreachable engine would hang, and the cluster would never be stopped.
+        // Check that the engine responds before copying anything. A request to an unreachable engine would hang, and the cluster would never be
+        // stopped.
         await connectEngine(pod.engine.address);
         await collectNode(pod.process.containers, join(directory, pod.node), {
           keep: programOf(this.system, pod.node).keep ?? (isOwn ? /^/ : null),
@@ -306,7 +307,7 @@ export class DockerCluster implements Cluster {
       }
       await removeFromEngines(this.#engines, this.#id, this.#dockerOptions.say);
     }
-    // The watchdog is dismissed only after everything was removed. If the removal fails, the watchdog tries again after this process has ended.
+    // Dismiss the watchdog only after everything has been removed. If removal fails, the watchdog retries after this process exits.
     await this.#dismissWatchdog();
   }
 
@@ -360,7 +361,7 @@ export class DockerCluster implements Cluster {
     return version;
   }
 
-  /** Waits until the dependencies are ready, before the other nodes are there. */
+  /** Waits until the dependencies are ready. Called before the other nodes are created. */
   async #dependenciesReady(): Promise<void> {
     await this.#reachPods();
     const { pods, plan } = this.#made;
@@ -376,7 +377,7 @@ export class DockerCluster implements Cluster {
     await Promise.all(ready);
   }
 
-  /** Makes the pods that exist by now reachable for clients. */
+  /** Makes the pods created so far reachable by clients. */
   async #reachPods(): Promise<ClientAddresses> {
     const portOf = (node: string): number => programOf(this.system, node).port;
     const addresses = await clientAddresses(this.#dockerOptions.clientAddresses ?? 'auto', this.#made.pods, portOf);

@@ -19,27 +19,27 @@ import { type NodeExit, type NodeWatch, watchNodes } from './node-watch.ts';
 interface DockerNodesOptions {
   readonly clusterId: string;
   readonly cluster: ClusterOptions;
-  /** The names of all nodes, with those of the dependencies. */
+  /** The names of all nodes, including dependencies. */
   readonly nodes: readonly string[];
   readonly system: SystemDefinition;
   readonly systemOptions: ClusterPlan['options'];
-  /** The subnet in RAFT_CHAOS_SUBNET, or null. */
+  /** The value of RAFT_CHAOS_SUBNET, or null if it is unset. */
   readonly subnet: string | null;
   readonly say: (line: string) => void;
-  /** The faults of disks. Null if the nodes are not started by the launcher. */
+  /** The disk fault injector, or null if the nodes are not started by the launcher. */
   readonly disks: AgentDiskFaults | null;
-  /** Called when an existing container was restarted, and has a new agent. */
+  /** Called after an existing container has restarted and been given a new agent. */
   readonly startedAgain: (node: string) => Promise<void>;
 }
 
-/** The time limit for asking an engine for the last output of a node, in milliseconds. An unreachable engine never answers. */
+/** The timeout for fetching a node's last output from its engine, in milliseconds. An unreachable engine never responds. */
 const wordsMs = 10_000;
 
-/** The nodes of a cluster and their agents, including those of a start that failed halfway. Also reports crashes of nodes. */
+/** Tracks a cluster's nodes and their agents, including any left by a partially failed start. Also reports node crashes. */
 export class DockerNodes {
   readonly links = new Map<string, AgentLink>();
   readonly crashes: CrashReports;
-  /** The faults on the cluster's links. Null until it has started. */
+  /** The cluster's link faults. Null until the cluster has started. */
   linkFaults: AgentLinkFaults | null = null;
   readonly #options: DockerNodesOptions;
   readonly #pods = new Map<string, Pod>();
@@ -56,7 +56,7 @@ export class DockerNodes {
     this.#plan = { id: clusterId, seed: cluster.seed, nodes: [], dependencies: [], options: systemOptions };
     this.crashes = new CrashReports({
       agentAnswers: async (node) => {
-        // The agent in an existing container always ends together with the node. So its end does not show whether the node crashed.
+        // An agent attached to an existing container always exits with the node, so its exit says nothing about whether the node crashed.
         if (!this.#isAttached)
           await present(this.links.get(node), 'an agent is there before its node').request('state', {});
       },
@@ -103,7 +103,7 @@ export class DockerNodes {
     return pod === undefined ? '' : withinMs(wordsMs, lastWords(pod.process.container));
   }
 
-  /** Creates the containers of all nodes. `dependenciesReady` waits for those of the dependencies. Resolves to their subnet. */
+  /** Creates the containers for all nodes, and resolves to their subnet. `dependenciesReady` is called to wait until the dependencies are ready. */
   async make(engines: Engines, images: PodImages, dependenciesReady: () => Promise<void>): Promise<string> {
     const made = this.#make(engines, images, dependenciesReady);
     this.#making = made;
@@ -119,7 +119,7 @@ export class DockerNodes {
     return null;
   }
 
-  /** Stops creating containers, and waits for those that are already being created. Afterwards `stop` finds everything that must be removed. */
+  /** Stops creating containers and waits for any creations in progress, so that `stop` can find everything it must remove. */
   async letGo(): Promise<void> {
     this.#isStopped = true;
     await this.#making?.catch(() => undefined);
@@ -195,35 +195,38 @@ export class DockerNodes {
 }
 
 interface CrashWitness {
-  /** Rejects if the agent in the node's pod has ended. A node that ended together with its agent did not crash. */
+  /** Rejects if the node's agent has exited. A node that exited together with its agent did not crash. */
   agentAnswers(node: string): Promise<unknown>;
-  /** The last lines that the node printed, and whether it ran out of memory. */
+  /** The last lines of the node's output, with a note if it ran out of memory. */
   lastWords(node: string): Promise<string>;
-  /** Whether the kernel killed the node because memory ran out: the container's limit, or the whole machine's. Null if neither. */
+  /**
+   * Reports whether the node was OOM-killed, and if so, whether it hit the container's memory limit or the machine ran out. Null if it was not
+   * OOM-killed.
+   */
   lackedMemory(node: string): Promise<'memory-limit' | 'machine-memory' | null>;
-  /** Whether a fault of the node's disk explains an exit, and whether it is over. */
+  /** Reports whether a disk fault explains the node's exit, and if so, whether the fault is still active. */
   diskExplains(node: string): Promise<'broken' | 'mended' | null>;
-  /** Whether the system relies on a supervisor, which restarts its nodes. */
+  /** Whether the system relies on a supervisor to restart its nodes. */
   readonly isSupervised: boolean;
   revive(node: string): Promise<void>;
-  /** Notes that the node will not be restarted. */
+  /** Records that the node will not be restarted. */
   leave(node: string): void;
 }
 
 const restartDelayMs = 1000;
 const mostInARow = 5;
-/** The time that a node must run after a restart to count as recovered, in milliseconds. A later restart is then the first one in a row again. */
+/** How long a node must stay up after a restart to count as recovered, in milliseconds. Recovery resets its count of consecutive restarts. */
 const upAfterMs = 10_000;
 
-/** The exit code of a process that SIGKILL ended: 128 + 9. */
+/** The exit code of a process killed by SIGKILL: 128 + 9. */
 const killedExitCode = 137;
 
-/** Reports exits of nodes that neither a fault nor the controller caused. */
+/** Reports node exits that were not caused by a fault or by the controller. */
 class CrashReports {
   readonly #witness: CrashWitness;
   readonly #listeners: ((crash: NodeCrash) => void)[] = [];
   readonly #underWay = new Set<Promise<void>>();
-  /** Restarts in a row, and the time of the last one, by node. */
+  /** Each node's number of consecutive restarts, and the time of its last restart. */
   readonly #restarts = new Map<string, { readonly inARow: number; readonly atMs: number }>();
   #stopped = false;
 
@@ -235,7 +238,7 @@ class CrashReports {
     this.#listeners.push(listener);
   }
 
-  /** Must be called for every exit of a node, in order. */
+  /** Must be called for every node exit, in order. */
   ended(exit: NodeExit): void {
     if (this.#stopped) return;
     const reporting = this.#report(exit).finally(() => this.#underWay.delete(reporting));
@@ -250,7 +253,7 @@ class CrashReports {
 
   async #report({ node, exitCode, isAskedToEnd, kill, signalled }: NodeExit): Promise<void> {
     if (isAskedToEnd) return;
-    // SIGKILL from the harness ended the process, so this is no crash. With another exit code, the process ended by itself before the signal arrived.
+    // An exit caused by the harness's SIGKILL is not a crash. Any other exit code means that the process exited on its own before the signal arrived.
     if (exitCode === killedExitCode && (await kill?.catch(() => true))) return;
     const agentLives = await this.#witness.agentAnswers(node).then(
       () => true,
@@ -269,7 +272,7 @@ class CrashReports {
     else await this.#revive(node);
   }
 
-  /** The number of the next restart in a row. Null if the limit is reached, or without a supervisor. */
+  /** Increments and returns the node's count of consecutive restarts. Returns null if the limit has been reached or there is no supervisor. */
   #nextRestart(node: string): number | null {
     if (!this.#witness.isSupervised) return null;
     const { inARow, atMs } = this.#restarts.get(node) ?? { inARow: 0, atMs: 0 };
@@ -282,7 +285,7 @@ class CrashReports {
   async #revive(node: string): Promise<void> {
     await sleep(restartDelayMs);
     if (this.#stopped) return;
-    // A failed restart is not reported here, because the recovery phase notices the missing node.
+    // There is no need to report a failed restart, because the recovery phase will notice the missing node.
     await this.#witness.revive(node).catch(() => undefined);
   }
 

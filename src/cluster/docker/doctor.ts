@@ -14,19 +14,19 @@ import { startAgent, startNodeContainer } from './make-pods.ts';
 import { createNetwork } from './network.ts';
 import { removeCluster } from './removal.ts';
 
-/** One requirement for runs in Docker, and whether this machine meets it. */
+/** A prerequisite for Docker runs, and whether this machine meets it. */
 export interface Check {
   readonly name: string;
   readonly ok: boolean;
   /** The version or setting found, or the reason for the failure. */
   readonly detail: string;
-  /** How to fix a failed check, if a way is known. */
+  /** How to fix a failed check, if known. */
   readonly remedy?: string;
 }
 
 /**
- * Tries out everything that a run needs: engine, images, network, the agent's packet filter, and connections from here to a container.
- * Removes it all afterwards. Checks that depend on a failed one are skipped. Never rejects. Takes up to half a minute if images must be
+ * Exercises everything a run needs: the engine, the images, the network, the agent's packet filter, and connectivity from this machine to a
+ * container. Cleans up afterwards. Checks that depend on a failed check are skipped. Never rejects. Takes up to 30 seconds if images have to be
  * built.
  */
 export async function dockerDoctor(options: DockerOptions): Promise<readonly Check[]> {
@@ -36,7 +36,7 @@ export async function dockerDoctor(options: DockerOptions): Promise<readonly Che
   const labels = clusterLabels(`doctor-${clusterId.slice(0, 8)}`, clusterId);
   const name = (what: string) => `raft-chaos-doctor-${clusterId.slice(0, 8)}-${what}`;
 
-  /** Runs one check and records its result. Resolves to null if it failed. */
+  /** Runs one check and records the result. Resolves to null if the check fails. */
   const check = async <T>(checkName: string, run: () => Promise<readonly [T, string]>): Promise<T | null> => {
     try {
       const [value, detail] = await run();
@@ -140,7 +140,7 @@ async function tryCut(link: AgentLink, address: string): Promise<readonly [true,
 
 const triedDelayMs = 20;
 
-/** Delays the agent's packets to itself, and measures that they are late. */
+/** Delays the agent's packets to itself, and checks that they arrive late. */
 async function tryDelay(link: AgentLink, address: string): Promise<readonly [true, string]> {
   const delay = { kind: 'constant', ns: triedDelayMs * 1e6 } as const;
   await link.request('links', { ...noLinkFaults, degraded: { [address]: combined([{ delay }]) } });
@@ -157,7 +157,7 @@ async function tryDelay(link: AgentLink, address: string): Promise<readonly [tru
 
 const triedJumpMs = 3_600_000;
 
-/** Moves the wall clock of the pod's node, and reads it as a program there does. */
+/** Shifts the node's wall clock, and checks that a program in the pod would see the change. */
 async function tryClock(link: AgentLink): Promise<readonly [true, string]> {
   await link.request('clocks', { since: trueClocks, change: { jumpMs: triedJumpMs } });
   const time = await link.request('time', {});
@@ -169,7 +169,7 @@ async function tryClock(link: AgentLink): Promise<readonly [true, string]> {
 }
 
 const writtenWithinMs = 10_000;
-/** A program with three calls to its disk: two writes, of which it syncs the first. */
+/** A program that makes three disk calls: two writes, and a sync of the first write. */
 const twoWrites = `
 for (1, 2) {
   open my $file, '>', "/data/$_";
@@ -179,7 +179,7 @@ for (1, 2) {
 sleep`;
 const triedCalls = 3;
 
-/** Cuts the power of a program that has written twice and synced once. */
+/** Cuts power to a program that has written twice and synced once, and checks that one write is lost. */
 async function tryPower(link: AgentLink): Promise<readonly [true, string]> {
   const deadline = patientDeadline(writtenWithinMs);
   while ((await link.request('diskReport', {})).counters.operations < triedCalls && !deadline.isOver()) await sleep(20);
@@ -200,8 +200,8 @@ async function tryPower(link: AgentLink): Promise<readonly [true, string]> {
 const resetWithinMs = 10_000;
 
 /**
- * Checks that clients reach a container. It connects to a port on which nothing listens: only the container can refuse this, so a reset proves that
- * the connection got there.
+ * Checks that clients can reach a container by connecting to a closed port. Only the container can refuse the connection, so a reset proves that it
+ * was reached.
  */
 async function tryClients(node: ReachedNode): Promise<readonly [true, string]> {
   const addresses = await clientAddresses('auto', [node], () => 1);

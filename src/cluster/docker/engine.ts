@@ -12,13 +12,13 @@ export interface Engine {
   readonly version: string;
   readonly apiVersion: string;
   readonly kernel: string;
-  /** The engine's address, in the format of DOCKER_HOST. */
+  /** The engine's address, in DOCKER_HOST format. */
   readonly address: string;
-  /** The setting that places the run's containers in a certain control group. Empty for the engine's default group. */
+  /** The setting that selects the parent cgroup for the run's containers. Empty to use the engine's default. */
   readonly share: { readonly CgroupParent?: string };
 }
 
-/** The engines over which the nodes are distributed. The cluster's network is created in the first one. */
+/** The engines that the nodes are spread across. The cluster's network is created on the first one. */
 export type Engines = readonly [Engine, ...Engine[]];
 
 /** The engine that runs the node with this index. */
@@ -27,8 +27,8 @@ export function engineOf(engines: Engines, place: number): Engine {
 }
 
 /**
- * Connects to the engines at these addresses, or to the default one. Rejects like `connectEngine`, and with `unsuitable-engine` if
- * several engines do not form a Docker Swarm that the first one manages.
+ * Connects to the engines at these addresses, or to the default engine if none are given. Rejects with the same errors as `connectEngine`. Also
+ * rejects with `unsuitable-engine` if there are several engines and they do not form a Docker Swarm managed by the first.
  */
 export async function connectEngines([first, ...others]: readonly string[]): Promise<Engines> {
   const engines = await Promise.all([
@@ -41,10 +41,7 @@ export async function connectEngines([first, ...others]: readonly string[]): Pro
 
 interface EngineInfo {
   readonly ID: string;
-  /**
-   * The name of the machine. Two engines are the same only if both name and ID are equal, because copied virtual machines have engines with the same
-   * ID.
-   */
+  /** The machine's hostname. Engines are compared by both name and ID, because cloned virtual machines share an engine ID. */
   readonly Name: string;
   readonly Swarm?: { readonly NodeID?: string; readonly ControlAvailable?: boolean };
   readonly CgroupDriver?: string;
@@ -52,8 +49,8 @@ interface EngineInfo {
 }
 
 /**
- * The control group for the containers of a run. Without systemd, an engine puts all containers into one group, which together gets as much processor
- * time as one ordinary process. So the containers of a run are placed outside that group, unless the engine has no root rights.
+ * Chooses the parent cgroup for a run's containers. Without systemd, the engine puts all containers in one cgroup, which gets the CPU share of a
+ * single ordinary process. The run's containers are therefore placed outside that cgroup, unless the engine is rootless.
  */
 function ownShare({ CgroupDriver, SecurityOptions }: EngineInfo): Engine['share'] {
   const isRootless = SecurityOptions?.some((option) => option.includes('rootless')) === true;
@@ -93,8 +90,8 @@ async function requireSwarm(engines: Engines): Promise<void> {
 }
 
 /**
- * Connects to the engine at this address, by default that of DOCKER_HOST or of the usual sockets, and waits for an answer. Rejects with
- * `no-engine`, or with `unsuitable-engine` if it does not run Linux containers.
+ * Connects to the engine at `address` and waits for it to respond. The address defaults to DOCKER_HOST or one of the standard sockets. Rejects with
+ * `no-engine`, or with `unsuitable-engine` if the engine does not run Linux containers.
  */
 export async function connectEngine(address = engineAddress()): Promise<Engine> {
   try {
@@ -116,8 +113,8 @@ export async function connectEngine(address = engineAddress()): Promise<Engine> 
 }
 
 /**
- * Calls `make`, which creates a client of the engine, while DOCKER_HOST has this address. The client understands all kinds of addresses, such as
- * `ssh://`, but only reads them from the environment.
+ * Calls `make` to create an engine client, with DOCKER_HOST temporarily set to `address`. The client supports every address scheme, including
+ * `ssh://`, but only reads such addresses from the environment.
  */
 function atAddress<Client>(address: string, make: () => Client): Client {
   const { DOCKER_HOST: former } = process.env;
@@ -136,15 +133,15 @@ export function engineMessage(thrown: unknown): string {
   return text.replace(/^\(HTTP code \d+\)[^-]*- /, '').trim();
 }
 
-/** The HTTP status of the engine's refusal. Null for other errors. */
+/** Returns the HTTP status of an error response from the engine, or null for any other error. */
 export function engineStatus(thrown: unknown): number | null {
   const status = (thrown as { statusCode?: unknown } | null)?.statusCode;
   return typeof status === 'number' ? status : null;
 }
 
 /**
- * Waits until the engine has finished pulling, importing or building. Rejects with the reported error and the last lines of output; the
- * HTTP status does not show such failures.
+ * Waits for the engine to finish a pull, import or build. On failure, rejects with the reported error and the last lines of output. The HTTP status
+ * does not reflect such failures.
  */
 export function workDone(docker: Docker, report: NodeJS.ReadableStream): Promise<void> {
   return new Promise((resolve, reject) => {
@@ -152,7 +149,7 @@ export function workDone(docker: Docker, report: NodeJS.ReadableStream): Promise
       const error = failure?.message ?? lines.find((line) => line.error !== undefined)?.error;
       if (error === undefined) return resolve();
       const printed = stripVTControlCharacters(lines.map((line) => line.stream ?? '').join(''));
-      // Only the last step has failed. If its command is a pipe, the reason may stand above the output of the last program.
+      // Only the last step failed. If its command is a pipeline, the cause may appear above the last program's output.
       const [lastStep = ''] = printed.split(/^Step \d+\/\d+ : /m).slice(-1);
       const tail = lastStep.trim().split(/\s*\n/).slice(-8).join('; ');
       reject(new Error(tail === '' ? error : `${error} (${tail})`));
@@ -160,7 +157,7 @@ export function workDone(docker: Docker, report: NodeJS.ReadableStream): Promise
   });
 }
 
-/** Prepares the use of testcontainers, which would otherwise run another image to find the address of the host. */
+/** Configures testcontainers so that it does not run an extra image to discover the host's address. */
 export function prepareTestcontainers(): void {
   process.env['TESTCONTAINERS_HOST_OVERRIDE'] ??= 'localhost';
 }
@@ -216,15 +213,15 @@ export async function withinMs<T>(limitMs: number, promise: Promise<T>): Promise
 /** Labels on all containers and networks of a cluster. */
 export const labelNames = {
   run: 'raft-chaos.run',
-  /** An id that is unique for each cluster, even if two runs have the same id. */
+  /** A unique cluster ID. It differs even between runs that share a run ID. */
   cluster: 'raft-chaos.cluster',
   node: 'raft-chaos.node',
   /** `agent` or `node`. Networks do not have this label. */
   role: 'raft-chaos.role',
-  /** Time of creation, in ISO 8601. */
+  /** Creation time, in ISO 8601 format. */
   created: 'raft-chaos.created',
   owner: 'raft-chaos.owner',
-  /** Set on agents in containers that the harness did not create: the id of that container. */
+  /** The ID of the container that an agent is attached to. Set only if the harness did not create that container. */
   guestOf: 'raft-chaos.guest-of',
 } as const;
 
@@ -239,7 +236,7 @@ export function clusterLabels(runId: string, clusterId: string): Labels {
   };
 }
 
-/** The process that created a cluster. Its id alone may be reused after a reboot, and in other containers. */
+/** Identifies the process that created a cluster. A PID alone is not enough, because PIDs are reused across reboots and containers. */
 interface Owner {
   readonly host: string;
   readonly pid: number;
@@ -249,7 +246,7 @@ interface Owner {
   readonly startedTicks: string;
 }
 
-/** Whether the process that created a cluster still runs. `unknown` if it runs on another host or in another container. */
+/** Whether the process that created a cluster is still running. Returns `unknown` if it is on another host or in another container. */
 export function ownerState(label: string | undefined): 'alive' | 'dead' | 'unknown' {
   const owner = parseOwner(label);
   const me = thisProcess();
@@ -258,7 +255,7 @@ export function ownerState(label: string | undefined): 'alive' | 'dead' | 'unkno
   return startTicksOf(owner.pid) === owner.startedTicks ? 'alive' : 'dead';
 }
 
-/** Describes the owner for people, such as `process 4711 on build-7`. */
+/** Returns a human-readable description of the owner, such as `process 4711 on build-7`. */
 export function describeOwner(label: string | undefined): string {
   const owner = parseOwner(label);
   return owner === null ? 'an unknown process' : `process ${owner.pid} on ${owner.host}`;
@@ -282,7 +279,7 @@ function thisProcess(): Owner {
   };
 }
 
-/** Start time of a process, in clock ticks since boot. Empty if it does not exist or is a zombie. */
+/** Returns a process's start time in clock ticks since boot, or an empty string if the process does not exist or is a zombie. */
 function startTicksOf(pid: number): string {
   return systemFact(() => {
     const stat = parseStat(readFileSync(`/proc/${pid}/stat`, 'utf8'));

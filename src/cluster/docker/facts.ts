@@ -33,7 +33,7 @@ function nodeNamesByEngine(pods: readonly Pod[]): ReadonlyMap<string, readonly s
   return engines;
 }
 
-/** Describes how to reach a node that keeps running after its run. */
+/** Describes how to reach a node that is left running after its run. */
 export async function detachedNode(
   { node, address, engine }: Pod,
   clusterId: string,

@@ -22,12 +22,12 @@ import { type BuildContext, contextArchive, contextDigest, contextOf, filesAt } 
 import { type Engine, engineMessage, workDone } from './engine.ts';
 import { programContext } from './program-context.ts';
 
-/** The images from which the containers of a cluster are made. */
+/** The images for a cluster's containers. */
 export interface PodImages {
   readonly base: BaseImage;
-  /** The image of the nodes. Null if the system defines its own containers, or uses existing ones. */
+  /** The node image, or null if the system defines its own containers or uses existing ones. */
   readonly node: BaseImage | null;
-  /** The images of the dependencies, by name. Each is null like `node`. */
+  /** The dependencies' images, by name. An entry is null in the same cases as `node`. */
   readonly dependencies: ReadonlyMap<string, BaseImage | null>;
   /** The image for upgrades. Same as `node` if the system defines none. */
   readonly upgrade: BaseImage | null;
@@ -42,7 +42,7 @@ export interface ImageOptions {
   readonly say: (line: string) => void;
 }
 
-/** The images for agents and nodes. Rejects with `not-built`, `no-base-image`, `no-image` or `image-build-failed`. */
+/** Finds or builds the agent and node images. Rejects with `not-built`, `no-base-image`, `no-image` or `image-build-failed`. */
 export async function podImages(docker: Docker, options: ImageOptions): Promise<PodImages> {
   const { environment, say } = options;
   const context = await agentContext();
@@ -56,7 +56,7 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
     return builder.programImage(system.name, present(system.program, 'a system has an image or a program'));
   };
   const node = made(options.system);
-  // The containers of a docker-compose project have their images already.
+  // Containers in a docker-compose project already have their images.
   const names = isProject(image) ? [] : [...dependenciesOf(options.system).keys()];
   const dependencies = Promise.all(
     names.map(async (dependency) => [dependency, await made(programOf(options.system, dependency))] as const),
@@ -64,7 +64,7 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
   const upgrade =
     upgradeTo === undefined || upgradeTo === image ? node : builder.nodeImage(`${name}-upgrade`, upgradeTo);
   const agent = builder.image('raft-chaos-agent', context);
-  // Waits for all builds even if one fails, because the engine continues the others anyway.
+  // Wait for all builds even if one fails, because the engine keeps running the others anyway.
   await Promise.allSettled([node, dependencies, upgrade, agent]);
   return {
     ...{ base, node: await node, upgrade: await upgrade, agent: await agent },
@@ -72,7 +72,7 @@ export async function podImages(docker: Docker, options: ImageOptions): Promise<
   };
 }
 
-/** Returns a function that copies images from one engine to the others, each image once per engine. */
+/** Returns a function that copies an image from `source` to another engine, at most once per image and engine. */
 export function imageCopies(
   source: Docker,
   say: (line: string) => void,
@@ -136,22 +136,22 @@ class ImageBuilder {
     if ('container' in image || 'compose' in image) return null;
     const { dockerfile, context = dirname(dockerfile), buildArguments = {} } = image;
     if (typeof context !== 'string') return this.image(name, await contextOf(dockerfile, context), buildArguments);
-    // The engine is always asked to build this image, and reuses the steps that it has cached. A digest of the files could not show whether the image
-    // is up to date, because only the engine applies .dockerignore.
+    // Always ask the engine to build this image, and rely on its build cache. A digest of the files cannot tell whether the image is up to date,
+    // because only the engine applies .dockerignore.
     const reference = `${name}:latest`;
     const source = { context, src: await readdir(context) };
     await this.#build(reference, source, { dockerfile: relative(context, dockerfile), buildArguments });
     return availableImage(this.#docker, reference, this.#say);
   }
 
-  /** Builds an image unless it exists. Its tag is a hash of all that goes into it, so it is never outdated. */
+  /** Builds an image unless it already exists. The tag is a hash of all the build inputs, so an existing image is never stale. */
   async image(name: string, context: BuildContext, buildArguments: Build['buildArguments'] = {}): Promise<BaseImage> {
     const reference = await this.#referenceOf(name, context, buildArguments);
     const present = await findImage(this.#docker, reference);
     return present ?? this.#fromContext(reference, context, buildArguments);
   }
 
-  /** The tag depends on the names of the packages only, so that they are not installed again for each run. */
+  /** Builds an image from conda packages. The tag covers the package names but not their contents, to avoid reinstalling them for every run. */
   async #condaImage(name: string, { conda, run = [] }: CondaPackages): Promise<BaseImage> {
     const dockerfile: BuildContext = new Map([['Dockerfile', { text: condaDockerfile(conda, run) }]]);
     const reference = await this.#referenceOf(name, dockerfile, {});
@@ -221,7 +221,7 @@ function packagesDockerfile({ packages, run = [] }: { packages: readonly string[
 
 type CondaPackages = Extract<ImageSource, { readonly conda: readonly string[] }>;
 
-/** The folder of packages from conda-forge in the image. Their files contain its path. */
+/** The install prefix for conda-forge packages in the image. This path is embedded in the installed files. */
 const condaFolder = '/opt/conda';
 
 function condaDockerfile(packages: readonly string[], run: readonly string[]): string {
@@ -240,7 +240,7 @@ function databaseDockerfile(lines: readonly string[]): string {
   return `${[...first, ...lines].join('\n')}\n`;
 }
 
-/** Installs packages on this machine, and not in the image, because only this machine knows the user's mirrors and certificates. */
+/** Installs packages on this machine rather than inside the image, because only this machine has the user's mirrors and certificates. */
 async function installPackages(packages: readonly string[], folder: string): Promise<void> {
   const where = ['--prefix', folder, '--relocate-prefix', condaFolder, '--channel', 'conda-forge'];
   const words = ['create', '--yes', '--quiet', ...where, ...packages];

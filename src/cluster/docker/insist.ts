@@ -1,11 +1,11 @@
 /**
- * Repeats a request to the engine until it has had its effect, which `holds` checks. An error does not prove a failure, because engines also refuse
- * to do what is already done, with different messages.
+ * Retries an engine request until it takes effect, as determined by `holds`. An error does not necessarily mean failure: engines also reject requests
+ * for something already done, and the error messages vary.
  *
- * Some requests only succeed when they are repeated. With cgroups version 1, a container cannot be frozen while one of its processes is forking
- * ("unable to freeze"), and runc expects its caller to try again (opencontainers/runc, pull request 4388).
+ * Some requests succeed only on retry. Under cgroup v1, a container cannot be frozen while one of its processes is forking ("unable to freeze"), and
+ * runc expects the caller to try again (opencontainers/runc, pull request 4388).
  *
- * Rejects with the last error of `ask`.
+ * Rejects with the last error from `ask`.
  */
 export async function insist(ask: () => Promise<unknown>, holds: () => Promise<boolean>): Promise<void> {
   for (let asked = 1; ; asked++) {

@@ -4,12 +4,12 @@ import type Docker from 'dockerode';
 import { ChaosError } from '../../base/errors.ts';
 import { nodeImageFolder } from './images.ts';
 
-/** The path of the launcher in the node's container. The agent finds the node's program by it. */
+/** The launcher's path in the node's container. The agent uses this path to identify the node's program. */
 const launcherPath = '/raft-chaos-launch';
 
 /**
- * The settings of a container whose program is started by the launcher, with the entrypoint and the arguments that it would have had. So the agent
- * can make its disk slow, full or faulty, and undo what was not synced. Rejects with `cannot-launch` if the image does not allow that.
+ * Rewrites a container's settings so that the launcher starts its program, with the original entrypoint and arguments. This lets the agent make the
+ * disk slow, full or faulty, and undo unsynced writes. Rejects with `cannot-launch` if the image does not support this.
  */
 export async function launched(
   docker: Docker,
@@ -19,7 +19,7 @@ export async function launched(
   const { Architecture, Config } = await docker.getImage(create.Image ?? '').inspect();
   if (Architecture !== 'amd64') throw cannotLaunch(`${create.Image} is an image for ${Architecture}`);
   const entrypoint = wordsOf(create.Entrypoint ?? Config.Entrypoint);
-  // As in Docker, an entrypoint of the container's own replaces also the image's command.
+  // As in Docker, overriding the entrypoint also discards the image's default command.
   const given = command ?? create.Cmd ?? (create.Entrypoint === undefined ? Config.Cmd : []);
   const words = [...entrypoint, ...wordsOf(given)];
   if (words.length === 0) throw cannotLaunch(`${create.Image} names no program`);
@@ -36,7 +36,10 @@ function cannotLaunch(why: string): ChaosError {
   });
 }
 
-/** The launcher as a program for the container, by its path: the machine code, with the list of system calls that wait for the agent. */
+/**
+ * Returns the launcher executable, keyed by its path in the container. It consists of the machine code followed by the filter that selects which
+ * system calls wait for the agent.
+ */
 export async function launcherFile(): Promise<Readonly<Record<string, Buffer>>> {
   const code = await readFile(join(nodeImageFolder, 'machine-code', 'launch-x86-64.bin'));
   const instructions = filter();
@@ -49,20 +52,20 @@ export async function launcherFile(): Promise<Readonly<Record<string, Buffer>>> 
 
 const pageBytes = 4096;
 
-/** Numbers of system calls on x86-64. */
+/** x86-64 system call numbers. */
 const calls = {
-  /** Writes to a descriptor. */
+  /** Calls that write to a file descriptor. */
   writes: { write: 1, pwrite64: 18, writev: 20, pwritev: 296, pwritev2: 328 },
-  /** All others that wait for the agent. It lets `execve` go on when it is ready. */
+  /** The other calls that wait for the agent. The agent holds `execve` until it is ready. */
   others: {
     ...{ execve: 59, fsync: 74, fdatasync: 75, truncate: 76, ftruncate: 77, rename: 82, unlink: 87, sync: 162 },
     ...{ unlinkat: 263, renameat: 264, fallocate: 285, syncfs: 306, renameat2: 316, msync: 26, copy_file_range: 326 },
   },
-  /** Asynchronous writes, which nobody could hold up. Programs that get ENOSYS use the others. */
+  /** Asynchronous I/O, which cannot be intercepted. These calls fail with ENOSYS, so programs fall back to the calls above. */
   refused: { io_setup: 206, io_uring_setup: 425 },
 };
 
-/** The filter as instructions of the classic BPF: 2 bytes for the operation, 2 jumps of 1 byte, and an operand of 4 bytes. */
+/** Builds the seccomp filter as classic BPF. Each instruction has a 2-byte opcode, two 1-byte jump offsets and a 4-byte operand. */
 function filter(): readonly Buffer[] {
   const [load, jumpIfEqual, jumpIfGreater, answer] = [0x20, 0x15, 0x25, 0x06];
   const [allow, ask, refuse] = [0x7fff0000, 0x7fc00000, 0x00050000 + 38];
@@ -76,10 +79,10 @@ function filter(): readonly Buffer[] {
   };
   const each = (numbers: Readonly<Record<string, number>>, then: readonly Buffer[]): Buffer[] =>
     Object.values(numbers).flatMap((number) => [instruction(jumpIfEqual, number, 0, then.length), ...then]);
-  // The data that the kernel gives the filter begin with the number of the call, the processor, the address, and then the arguments.
+  // The filter's input holds the system call number, the architecture, the instruction pointer and the arguments, in that order.
   const [numberAt, processorAt, firstArgumentAt] = [0, 4, 16];
   const x8664 = 0xc000003e;
-  // Standard input, output and error never count as files of the node.
+  // Never treat stdin, stdout or stderr as one of the node's files.
   const isFile = [
     instruction(load, firstArgumentAt),
     instruction(jumpIfGreater, 2, 0, 1),

@@ -5,7 +5,7 @@ import { CutTable } from '../cut-table.ts';
 import { type LinkFaultsAt, noTraffic } from './agent/protocol.ts';
 import type { AgentLink } from './agent-link.ts';
 
-/** The time that agents wait for test packets, in milliseconds. Packets that arrive later count as lost. */
+/** How long agents wait for probe packets, in milliseconds. Packets that arrive later count as lost. */
 const probeWaitMs = 300;
 
 export const noEchoes: Echoes = { sent: 0, answered: 0, repeated: 0, overtaken: 0, medianMs: null };
@@ -15,14 +15,14 @@ interface AttachedNode {
   readonly node: string;
   /** The networks that the node belongs to, by name or id. */
   readonly networks: readonly string[];
-  /** The present address of the node in each network. Empty while its container is stopped. */
+  /** The node's current address on each network. Empty while its container is stopped. */
   readonly addresses: Readonly<Record<string, string>>;
   readonly link: AgentLink;
 }
 
 /**
- * Cuts and degrades the links between nodes. Each node has an agent that does this. The agents also prove that the faults are active, with packet
- * counters and test packets.
+ * Cuts and degrades the links between nodes through their agents. The agents also provide evidence that the faults are active, using packet counters
+ * and probe packets.
  */
 export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
   readonly #nodes: readonly AttachedNode[];
@@ -61,16 +61,16 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
   }
 
   /**
-   * Sends the current faults to all agents, for example because an agent is new or an address has changed. Each agent gets the complete list for its
-   * node. Agents receive the lists in the order of the calls, so the last list applies even if an earlier one failed.
+   * Sends the current faults to all agents, for example after an agent is replaced or an address changes. Each agent gets the complete list for its
+   * node. Lists are delivered in call order, so the latest one takes effect even if an earlier call failed.
    */
   async apply(): Promise<void> {
     await Promise.all(this.#nodes.map(({ node, link }) => link.request('links', this.faultsAt(node))));
   }
 
   /**
-   * The current faults on the links of a node. The agents at both ends of a cut link drop its packets. Packets on a slow link are delayed only by the
-   * receiver's agent.
+   * Returns the current faults on a node's links. On a cut link, the agents at both ends drop packets. On a slow link, only the receiver's agent
+   * delays them.
    */
   faultsAt(name: string): LinkFaultsAt {
     const node = this.#nodeNamed(name);
@@ -109,7 +109,7 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
       sender.link.request('traffic', {}),
       receiver.link.request('traffic', {}),
     ]);
-    // Two nodes may share several networks, but in practice they use one of them. So only the counters of the busiest network are returned.
+    // Two nodes may share several networks, but in practice use only one, so return the counters for the busiest.
     const received = addressesFor(receiver, sender).map((address) => byReceiver[address] ?? noTraffic);
     const sent = addressesFor(sender, receiver).map((address) => bySender[address]?.duplicated ?? 0);
     const busiest = received.reduce((most, one) => (one.sent > most.sent ? one : most), noTraffic);
@@ -146,7 +146,7 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
         return node.link.request('probe', { round, peers, waitMs: probeWaitMs });
       }),
     );
-    // The agents are asked only after all of them have sent their packets. Otherwise a slow agent could look like one that is cut off.
+    // Query the agents only after they have all sent their probes. Otherwise a slow agent could appear to be cut off.
     const heard = await Promise.all(
       this.#nodes.map(async ({ node, link }) => {
         const senders = await link.request('heard', { round });
@@ -168,7 +168,7 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
   }
 }
 
-/** The addresses at which a node reaches a peer: those in common networks. */
+/** Returns a peer's addresses on the networks that it shares with the node. */
 function addressesFor({ networks }: AttachedNode, { addresses }: AttachedNode): readonly string[] {
   return Object.entries(addresses).flatMap(([network, address]) => (networks.includes(network) ? [address] : []));
 }

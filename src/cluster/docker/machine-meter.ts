@@ -6,9 +6,7 @@ import type { AgentLink } from './agent-link.ts';
 
 type Pressure = NonNullable<MachineLoadValue['pressurePercent']>;
 
-/**
- * Measures how busy the machine is, with values from this process, the agents and the kernel. These values do not depend on the program under test.
- */
+/** Measures machine load using data from this process, the agents and the kernel. The measurements are independent of the program under test. */
 export class AgentMeter implements MachineMeter {
   readonly #links: ReadonlyMap<string, AgentLink>;
   readonly #lateness = latenessMeter();
@@ -21,7 +19,7 @@ export class AgentMeter implements MachineMeter {
   async measure(): Promise<MachineLoadValue> {
     const answers = await Promise.all(
       [...this.#links].map(async ([node, link]) => {
-        // An agent that does not answer is skipped here, because its end is reported elsewhere.
+        // Skip agents that do not respond. Their loss is reported elsewhere.
         const load = await link.request('load', {}).catch(() => null);
         return load === null ? [] : [{ node, ...load }];
       }),
@@ -52,11 +50,11 @@ export class AgentMeter implements MachineMeter {
 
 interface PressureTotals {
   readonly atMs: number;
-  /** Total time since boot during which some process had to wait for the resource, in milliseconds. */
+  /** For each resource, the total time since boot during which at least one process was stalled on it, in milliseconds. */
   readonly waitedMs: Pressure;
 }
 
-/** Reads the kernel's pressure counters from `/proc/pressure`. Null on kernels without them, before Linux 4.20. */
+/** Reads the kernel's pressure counters from `/proc/pressure`. Returns null if they are unavailable, as on kernels before Linux 4.20. */
 function pressureNow(): PressureTotals | null {
   const waitedMs = (resource: keyof Pressure): number => {
     const total = /^some .*total=(\d+)/.exec(readFileSync(`/proc/pressure/${resource}`, 'utf8'))?.[1];

@@ -24,8 +24,8 @@ import { type PlannedContainer, plannedContainer } from './planned-container.ts'
 import { type ContainerSettings, settingsOf } from './testcontainer.ts';
 
 /**
- * A running node: two containers that share their network and process namespaces. The agent's container owns the namespaces and injects
- * faults. The node's container needs no extra capabilities or tools.
+ * A running node: two containers that share network and PID namespaces. The agent's container owns the namespaces and injects faults, so the node's
+ * container needs no extra capabilities or tools.
  */
 export interface Pod {
   readonly node: string;
@@ -33,12 +33,12 @@ export interface Pod {
   readonly address: string;
   /** The networks that the node belongs to, by name or id. */
   readonly networks: readonly string[];
-  /** The present address of the node in each network. Empty while its container is stopped. */
+  /** The node's current address on each network. Empty while its container is stopped. */
   readonly addresses: Readonly<Record<string, string>>;
   readonly engine: Engine;
   readonly link: AgentLink;
   readonly state: AgentState;
-  /** Replaces the node's container by a new one, which is created from the image for upgrades. Resolves to the name and id of that image. */
+  /** Replaces the node's container with one created from the upgrade image. Resolves to that image's name and ID. */
   readonly upgrade: () => Promise<string>;
   readonly life: NodeLife;
   readonly process: NodeProcess;
@@ -49,28 +49,29 @@ interface PodsRequest {
   /** The names of all nodes. */
   readonly nodes: readonly string[];
   readonly system: SystemDefinition;
-  /** Returns the complete plan of the cluster. It is called once the addresses of all nodes are known. */
+  /** Returns the complete cluster plan. Called once all node addresses are known. */
   readonly planned: (nodes: readonly PlannedNode[]) => ClusterPlan;
   readonly labels: Labels;
   readonly images: PodImages;
   /** The subnet to use. Null to find a free one. */
   readonly subnet: string | null;
   readonly watch: NodeWatch;
-  /** Whether faults of disks and power are possible. The nodes are then started by the launcher, and are slower. */
+  /** Whether to enable disk and power faults. If so, the nodes are started by the launcher, which slows them down. */
   readonly hurtsDisks: boolean;
-  /** Called before each further step. Throws if the cluster has been stopped. */
+  /** Called before each step. Throws if the cluster has been stopped. */
   readonly throwIfStopped: () => void;
   readonly linked: (node: string, link: AgentLink) => void;
   readonly made: (pod: Pod) => void;
-  /** Waits until the dependencies are ready. The pods of the other nodes are created afterwards. */
+  /** Waits until the dependencies are ready. The remaining pods are created afterwards. */
   readonly dependenciesReady: () => Promise<void>;
   /** Receives progress messages about slow steps, one line each. */
   readonly say: (line: string) => void;
 }
 
 /**
- * Creates the network, then the pods of the dependencies, and then those of all other nodes at once. Settles only when nothing is being created any more, so that a cleanup afterwards finds everything.
- * `linked` is called for each agent and `made` for each pod that was created, even if this function rejects in the end.
+ * Creates the network, then the dependencies' pods, and then all other pods in parallel. Does not settle while anything is still being created, so
+ * that a subsequent cleanup finds everything. Calls `linked` for each agent and `made` for each pod that was created, even if the promise ultimately
+ * rejects.
  */
 export async function makePods(engines: Engines, request: PodsRequest): Promise<ClusterNetwork> {
   const { runId, nodes, system, labels, throwIfStopped } = request;
@@ -181,7 +182,7 @@ interface CommonOptions {
 interface AgentOptions extends CommonOptions {
   readonly networkId: string;
   readonly address: string;
-  /** All nodes of the cluster, so that they can reach each other by name. */
+  /** All nodes in the cluster, used to let them reach each other by name. */
   readonly nodes: readonly PlannedNode[];
 }
 
@@ -191,15 +192,14 @@ export function startAgent({ docker, share }: Engine, options: AgentOptions): Pr
     HostConfig: {
       ...share,
       NetworkMode: options.networkId,
-      // These entries in /etc/hosts resolve the names of the nodes. The node's container shares the file. A DNS server is not used, because a fault
-      // could cut it off.
+      // Node names are resolved through /etc/hosts, which the node's container shares. DNS is not used, because a fault could cut off the DNS server.
       ExtraHosts: options.nodes.map(({ name, host }) => `${name}:${host}`),
     },
     NetworkingConfig: { EndpointsConfig: { [options.networkId]: { IPAMConfig: { IPv4Address: options.address } } } },
   });
 }
 
-/** Starts an agent in the namespaces of an existing container, whose id is `guestOf`. */
+/** Starts an agent in the namespaces of the existing container with ID `guestOf`. */
 export async function startGuestAgent(
   docker: Docker,
   { guestOf, ...options }: CommonOptions & { readonly guestOf: string },
@@ -225,8 +225,8 @@ async function startedAgent(
       Labels: { ...place.Labels, ...labels, [labelNames.node]: node, [labelNames.role]: 'agent' },
       OpenStdin: true,
       StdinOnce: true,
-      // The agent gets only the two capabilities that it needs. `Privileged` would be simpler, but engines that run in a container themselves cannot
-      // grant it.
+      // Grant the agent only the two capabilities it needs. `Privileged` would be simpler, but an engine that itself runs in a container cannot grant
+      // it.
       HostConfig: { ...place.HostConfig, AutoRemove: true, CapAdd: ['NET_ADMIN', 'SYS_PTRACE'] },
     });
     const link = await attachAgent(docker, container.id, node);
@@ -245,17 +245,17 @@ async function startedAgent(
 interface NodeOptions extends PlannedContainer {
   readonly node: string;
   readonly containerName: string;
-  /** Options for the container, at least its image. */
+  /** The container's settings. Must include the image. */
   readonly settings: ContainerSettings;
   readonly agentId: string;
   readonly labels: Labels;
   /** Whether the launcher starts the node's program. */
   readonly isLaunched: boolean;
-  /** An archive of the data directory to start with. Null or absent for an empty one. */
+  /** An archive of the initial data directory. Null or absent to start with an empty directory. */
   readonly data?: NodeJS.ReadableStream | null;
 }
 
-/** Creates and starts the node's container. Resolves when the container runs, which is before the node answers. */
+/** Creates and starts the node's container. Resolves once the container is running, without waiting for the node to respond. */
 export async function startNodeContainer({ docker, share }: Engine, options: NodeOptions): Promise<Docker.Container> {
   const { node, agentId, command, files, settings } = options;
   const { host, archives } = settings;
@@ -273,7 +273,7 @@ export async function startNodeContainer({ docker, share }: Engine, options: Nod
         ...host,
         NetworkMode: `container:${agentId}`,
         PidMode: `container:${agentId}`,
-        // The harness reads the node's output through the engine. This log driver supports that, but some others do not.
+        // The harness reads the node's output through the engine, which not every log driver supports.
         LogConfig: { Type: 'json-file', Config: {} },
       },
     });
@@ -295,7 +295,7 @@ function notStarted(what: string, cause: unknown, remedy?: string): ChaosError {
   return new ChaosError('not-started', `${what} does not start: ${engineMessage(cause)}`, { ...help, cause });
 }
 
-/** The path of a file in an archive, relative to the directory into which the archive is unpacked. */
+/** Converts an absolute path to an archive path, which is relative to the extraction directory. */
 function inArchive(path: string): string {
   return path.replace(/^\/+/, '');
 }
@@ -305,13 +305,13 @@ function archiveOf(
   directories: readonly string[],
 ): NodeJS.ReadableStream {
   const archive = tar.pack();
-  // The directories are writable for all users, because the program in the image may run as any user.
+  // The directories are world-writable, because the image's program may run as any user.
   for (const path of directories) archive.entry({ name: inArchive(path), type: 'directory', mode: 0o777 });
   for (const [path, content] of Object.entries(files)) {
     const isProgram = typeof content !== 'string' || content.startsWith('#!');
     archive.entry({ name: inArchive(path), mode: isProgram ? 0o755 : 0o644 }, content);
   }
   archive.finalize();
-  // The cast is safe: the archive is a readable stream, but its type is declared by another package.
+  // The cast is safe: the archive is a readable stream, but its type comes from a different package.
   return archive as unknown as NodeJS.ReadableStream;
 }

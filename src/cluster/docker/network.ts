@@ -4,7 +4,7 @@ import type Docker from 'dockerode';
 import { ChaosError, UsageError } from '../../base/errors.ts';
 import { engineMessage, type Labels } from './engine.ts';
 
-/** A network of its own for the cluster. The nodes can reach each other and the host, and nothing else. */
+/** A cluster's private network. The nodes can reach only each other and the host. */
 export interface ClusterNetwork {
   readonly id: string;
   readonly subnet: string;
@@ -15,15 +15,15 @@ interface NetworkOptions {
   readonly name: string;
   readonly labels: Labels;
   readonly nodeCount: number;
-  /** The number of engines. Several engines must form a Docker Swarm, whose manager creates the network for all of them. */
+  /** The number of engines. Multiple engines must form a Docker Swarm, whose manager creates the network for all of them. */
   readonly engineCount: number;
   /** The subnet to use, such as `10.9.0.0/28`. Null to find a free one. */
   readonly subnet: string | null;
 }
 
 /**
- * Creates the cluster's network in a subnet that the harness chooses, because an engine by itself can only assign about thirty subnets. Rejects with
- * `bad-subnet` (a UsageError), `address-range-taken`, or `no-network` if the engine refuses for another reason.
+ * Creates the cluster's network. The harness picks the subnet, because an engine can allocate only about thirty on its own. Rejects with `bad-subnet`
+ * (a UsageError), `address-range-taken`, or `no-network` if the engine refuses for any other reason.
  */
 export async function createNetwork(docker: Docker, options: NetworkOptions): Promise<ClusterNetwork> {
   if (options.subnet !== null) {
@@ -43,7 +43,7 @@ export async function createNetwork(docker: Docker, options: NetworkOptions): Pr
 
 const searchRange: Subnet = { first: 10 * 2 ** 24 + 222 * 2 ** 16, size: 2 ** 16 };
 
-/** All subnets of the search range, from a random one on. So runs that start at the same time rarely collide. */
+/** Yields every subnet in the search range, starting at a random one so that concurrent runs rarely collide. */
 function* candidates(size: number): Generator<Subnet> {
   const count = searchRange.size / size;
   const start = randomInt(count);
@@ -51,8 +51,8 @@ function* candidates(size: number): Generator<Subnet> {
 }
 
 /**
- * Tries to create the network in this subnet. Null if another network has the subnet, or an interface of this host, which the engine does not
- * check.
+ * Tries to create the network in this subnet. Returns null if the subnet overlaps another network or a host interface. The engine does not check host
+ * interfaces itself.
  */
 async function tryCreate(docker: Docker, options: NetworkOptions, subnet: Subnet): Promise<ClusterNetwork | null> {
   if (hostInterfaceIn(subnet) !== null) return null;
@@ -79,10 +79,7 @@ async function tryCreate(docker: Docker, options: NetworkOptions, subnet: Subnet
   }
 }
 
-/**
- * The number of addresses that the cluster needs: one for each node, and in a Docker Swarm also one for each engine. The addresses of the engines
- * come first.
- */
+/** The number of addresses the cluster needs: one per node, plus one per engine in a Docker Swarm. The engines' addresses come first. */
 function addressCount({ nodeCount, engineCount }: NetworkOptions): number {
   return engineCount === 1 ? nodeCount : nodeCount + engineCount;
 }
@@ -134,7 +131,7 @@ export interface Subnet {
   readonly size: number;
 }
 
-/** The number of addresses in a subnet that no node can have: the network address, the gateway (the host) and the broadcast address. */
+/** The number of reserved addresses in a subnet: the network address, the gateway (the host) and the broadcast address. */
 const addressesTaken = 3;
 
 /** The size of the smallest subnet with room for `nodeCount` nodes, at least 16 (a /28). */
@@ -146,7 +143,7 @@ function roomIn(subnet: Subnet): number {
   return subnet.size - addressesTaken;
 }
 
-/** Parses a range in CIDR notation. Null if it is malformed, or if its address is not the first of the range. */
+/** Parses a range in CIDR notation. Returns null if it is malformed or has host bits set. */
 export function parseSubnet(text: string): Subnet | null {
   const match = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})\/(\d{1,2})$/.exec(text);
   if (match === null) return null;
@@ -157,7 +154,7 @@ export function parseSubnet(text: string): Subnet | null {
   return first % size === 0 ? { first, size } : null;
 }
 
-/** The subnet of an address with prefix length, such as `10.9.0.7/28`. */
+/** Returns the subnet that contains an address given in CIDR notation, such as `10.9.0.7/28`. */
 export function subnetOfAddress(cidr: string): Subnet | null {
   const address = parseSubnet(cidr.replace(/\/\d+$/, '/32'));
   const size = 2 ** (32 - Number(cidr.split('/')[1]));

@@ -9,15 +9,15 @@ import { engineMessage } from './engine.ts';
 import { insist } from './insist.ts';
 import type { NodeLife } from './node-watch.ts';
 
-/** Pauses, kills and starts the process of a node, in the order of the calls. */
+/** Pauses, kills and starts a node's process. Operations run in call order. */
 export class NodeProcess {
   readonly #node: string;
   readonly #control: ProcessControl;
-  /** All containers of the node, oldest first. An upgrade adds one. */
+  /** The node's containers, oldest first. Each upgrade adds one. */
   readonly #containers: Docker.Container[];
   readonly #life: NodeLife;
   readonly #inOrder = serialQueue();
-  /** The methods by which the process is currently paused: the freezer, SIGSTOP, or both. */
+  /** How the process is currently paused: by the freezer, SIGSTOP, or both. */
   readonly #paused = new Set<PauseMethod>();
   #isWantedDead = false;
   #isPowerOff = false;
@@ -32,7 +32,7 @@ export class NodeProcess {
   pause(how: PauseMethod): Promise<void> {
     return this.#inOrder(async () => {
       if (!this.#life.alive) return;
-      // The pause is recorded before it begins, so that `resume` also undoes a pause that failed halfway.
+      // Record the pause first, so that `resume` also undoes a pause that failed halfway.
       this.#paused.add(how);
       switch (how) {
         case 'freezer':
@@ -53,7 +53,7 @@ export class NodeProcess {
     return this.#inOrder(() => this.#kill());
   }
 
-  /** Kills the node and takes back what it had not synced. Until its next start, nothing reaches it or comes from it. */
+  /** Kills the node and undoes its unsynced writes. All of its traffic is dropped until it restarts. */
   cutPower(): Promise<void> {
     return this.#inOrder(async () => {
       if (this.#isPowerOff) return;
@@ -68,10 +68,10 @@ export class NodeProcess {
     return this.#isPowerOff;
   }
 
-  /** Stops the node as `docker stop` does: with the stop signal of its image, and SIGKILL if it takes too long. */
+  /** Stops the node like `docker stop`: sends the image's stop signal, then SIGKILL if the node takes too long to exit. */
   terminate(): Promise<void> {
     return this.#inOrder(async () => {
-      // A paused process cannot react to the stop signal, so it is killed.
+      // A paused process cannot handle the stop signal, so kill it instead.
       if (this.#paused.size > 0) return this.#kill();
       this.#isWantedDead = true;
       if (!this.#life.alive) return;
@@ -89,14 +89,14 @@ export class NodeProcess {
     return this.#inOrder(() => this.#restart());
   }
 
-  /** Restarts the node as a supervisor does, unless a fault keeps the node dead. */
+  /** Restarts the node as a supervisor would, unless a fault is keeping it down. */
   revive(): Promise<void> {
     return this.#inOrder(async () => {
       if (!this.#isWantedDead) await this.#restart();
     });
   }
 
-  /** Kills the node and replaces its container by a new one, which `start` creates and starts. The old container is kept. */
+  /** Kills the node and replaces its container with one created and started by `start`. The old container is kept. */
   replace(start: (former: Docker.Container) => Promise<Docker.Container>): Promise<Docker.Container> {
     return this.#inOrder(async () => {
       await this.#kill();
@@ -111,7 +111,10 @@ export class NodeProcess {
     });
   }
 
-  /** Calls `work` while no thread of the node runs. An existing container is frozen for that; in others the agent halts the processes itself. */
+  /**
+   * Calls `work` while all of the node's threads are stopped. A container that the harness did not create is frozen for the duration. In other
+   * containers, the agent halts the processes itself.
+   */
   whileHalted<T>(work: () => Promise<T>): Promise<T> {
     return this.#inOrder(async () => {
       if (!this.#control.needsFreezer || !this.#life.alive || this.#paused.size > 0) return work();
@@ -124,7 +127,7 @@ export class NodeProcess {
     });
   }
 
-  /** All containers of the node, the current one last. */
+  /** The node's containers, with the current one last. */
   get containers(): readonly Docker.Container[] {
     return this.#containers;
   }
@@ -160,14 +163,14 @@ export class NodeProcess {
     if (!this.#life.alive) return;
     this.#life.kill = this.#control.signal('SIGKILL').then((met) => met > 0);
     await this.#life.kill;
-    // With cgroups version 1, a frozen process dies only when it is thawed. It executes no further instruction before it dies.
+    // Under cgroup v1, a frozen process does not die until it is thawed. It executes no further instructions before dying.
     if (this.#paused.has('freezer')) await this.#thaw();
     await this.#life.until(({ alive }) => !alive, `${this.#node} has ended`);
   }
 
   async #resume(): Promise<void> {
     if (!this.#life.alive) return;
-    // The process is thawed before it gets SIGCONT, because a frozen process does not show whether a signal still stops it.
+    // Thaw before sending SIGCONT, because there is no way to tell whether a frozen process is still stopped by a signal.
     if (this.#paused.has('freezer')) await this.#thaw();
     if (this.#paused.has('signal')) await this.#control.signal('SIGCONT');
     this.#paused.clear();
@@ -177,7 +180,7 @@ export class NodeProcess {
     this.#isWantedDead = false;
     if (this.#life.alive) {
       if ((await this.#control.look()).process !== null) return;
-      // The node has just ended, and the engine has not reported it yet.
+      // The node has just exited, but the engine has not reported it yet.
       await this.#life.until(({ alive }) => !alive, `${this.#node} has ended`);
     }
     if (this.#life.removed) {
@@ -231,16 +234,16 @@ export class NodeProcess {
 }
 
 export interface ProcessControl {
-  /** Whether the first process of the node ignores SIGSTOP from the agent, as it does in a container that the harness did not create. */
+  /** Whether the node's main process ignores SIGSTOP from the agent. True in containers that the harness did not create. */
   readonly needsFreezer: boolean;
   /**
-   * Sends a signal to every process of the node, and resolves to the number of these processes. After SIGSTOP or SIGCONT, it waits until the signal
-   * has taken effect.
+   * Sends a signal to all of the node's processes, and resolves to how many were signalled. For SIGSTOP and SIGCONT, waits until the signal has taken
+   * effect.
    */
   signal(signal: NodeSignal): Promise<number>;
-  /** Switches the power off in two steps, before and after the node is killed, and on again. */
+  /** Switches the power off or on. Powering off takes two steps: `silent` before the node is killed, and `off` afterwards. */
   power(state: 'silent' | 'off' | 'on'): Promise<unknown>;
-  /** Returns the state of the node's first process, and the result of a test connection to its client port. */
+  /** Returns the state of the node's main process, and the result of a test connection to its client port. */
   look(): Promise<Sighting>;
 }
 
@@ -257,7 +260,7 @@ export function controlOf(link: AgentLink, address: string, port: number): Proce
 export interface NodeProcessOptions {
   readonly node: string;
   readonly control: ProcessControl;
-  /** The container of the node, not of its agent. */
+  /** The node's own container, not its agent's. */
   readonly container: Docker.Container;
   readonly life: NodeLife;
 }
@@ -265,7 +268,7 @@ export interface NodeProcessOptions {
 type EngineState = Pick<Docker.ContainerInspectInfo['State'], 'Paused' | 'Running'>;
 
 /**
- * The time limit for a test connection to the node's client port, in milliseconds. Connections within the pod are immediate, unless the port's queue
- * of new connections is full.
+ * The timeout for a test connection to the node's client port, in milliseconds. Connections within a pod complete immediately unless the listen
+ * backlog is full.
  */
 export const connectionWaitMs = 500;

@@ -5,23 +5,23 @@ import { present } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
 import { patientTimeout } from '../../base/real/patience.ts';
 
-/** The state of a node's process, as the engine's events report it. No event is missed, because the watch starts before the container. */
+/** The state of a node's process, according to the engine's events. No events are missed, because the watch starts before the container does. */
 export class NodeLife {
   starts = 0;
   alive = false;
-  /** The exit code of the last process that ended. */
+  /** The most recent exit code. */
   exitCode: number | null = null;
   /**
-   * The signals that the current process got through the engine from somebody other than the harness. Maps the number of each signal to the time when
-   * it was last sent, in seconds since 1970.
+   * The signals that something other than the harness has sent to the current process through the engine. Maps each signal number to when it was last
+   * sent, as Unix time in seconds.
    */
   readonly signals = new Map<number, number>();
   removed = false;
-  /** Whether the node exited by itself and will not be restarted. */
+  /** Whether the node exited on its own and will not be restarted. */
   isLeftDead = false;
-  /** Whether the harness has asked the process to end. The process may then end with any exit code. */
+  /** Whether the harness has asked the process to exit. If so, any exit code is acceptable. */
   isAskedToEnd = false;
-  /** The harness's request to end the current process with SIGKILL. Resolves to whether the signal reached a process. Null if there is no request. */
+  /** The harness's SIGKILL request for the current process, or null if there is none. Resolves to whether the signal reached a process. */
   kill: Promise<boolean> | null = null;
   readonly #watch: Waiters;
 
@@ -35,7 +35,7 @@ export class NodeLife {
     this.alive = true;
   }
 
-  /** Waits until an event of the engine makes `reached` return true. Rejects with `engine-silent`, or if the watch ends. */
+  /** Waits until an engine event makes `reached` return true. Rejects with `engine-silent` on timeout, and also rejects if the watch ends. */
   until(reached: (life: NodeLife) => boolean, what: string): Promise<void> {
     return this.#watch.until(() => reached(this), what);
   }
@@ -45,28 +45,28 @@ export interface NodeExit {
   readonly node: string;
   readonly exitCode: number | null;
   readonly isAskedToEnd: boolean;
-  /** The harness's request to end the process with SIGKILL. Resolves to whether the signal reached a process. Null if there was no request. */
+  /** The harness's SIGKILL request for the process, or null if there was none. Resolves to whether the signal reached a process. */
   readonly kill: NodeLife['kill'];
-  /** Whether somebody outside the harness ended the process through the engine. */
+  /** Whether something other than the harness terminated the process through the engine. */
   readonly signalled: boolean;
 }
 
 export interface NodeWatch {
   life(node: string): NodeLife;
-  /** Ends the watch. Waiting callers get the error `stopped`. */
+  /** Stops watching. Pending waits reject with `stopped`. */
   close(): void;
 }
 
 export interface WatchedNodes {
   readonly nodes: readonly string[];
-  /** The filters that select the events of these nodes from all events of the engine. */
+  /** The engine event filters that select these nodes. */
   readonly filters: Readonly<Record<string, readonly string[]>>;
   readonly nodeOf: (container: EngineActor) => string | undefined;
   readonly ended: (exit: NodeExit) => void;
   readonly started?: (node: string) => void;
 }
 
-/** Starts to follow the engines' events. Must be called before the first container is created. */
+/** Subscribes to the engines' events. Must be called before the first container is created. */
 export async function watchNodes(engines: readonly Docker[], watched: WatchedNodes): Promise<NodeWatch> {
   const waiters = new Waiters();
   const lives = new Map(watched.nodes.map((node) => [node, new NodeLife(waiters)]));
@@ -125,24 +125,23 @@ export async function watchNodes(engines: readonly Docker[], watched: WatchedNod
 }
 
 /**
- * The numbers of the signals that usually end a program: SIGINT, SIGQUIT, SIGKILL and SIGTERM. A program may handle such a signal and exit with a
- * code of its own, so an exit soon afterwards is attributed to the signal. An exit is attributed to another signal only if the exit code names that
- * signal.
+ * The signals that usually terminate a program: SIGINT, SIGQUIT, SIGKILL and SIGTERM. A program may handle such a signal and choose its own exit
+ * code, so any exit shortly afterwards is attributed to the signal. Other signals are blamed only if the exit code is 128 plus the signal number.
  */
 const endingSignals = [2, 3, 9, 15];
-/** The time after one of `endingSignals` in which an exit is attributed to the signal, in seconds. */
+/** How long after one of the `endingSignals` an exit is still attributed to it, in seconds. */
 const endS = 30;
 
 interface EngineEvent {
   readonly Action: string;
   readonly Actor: EngineActor;
-  /** When the event happened, in seconds since 1970 on the engine's clock. */
+  /** When the event happened, as Unix time in seconds on the engine's clock. */
   readonly time: number;
 }
 
 export interface EngineActor {
   readonly ID: string;
-  /** Details of the event, including the labels of the container. */
+  /** Event details, including the container's labels. */
   readonly Attributes: Readonly<Record<string, string>>;
 }
 
@@ -152,7 +151,7 @@ function exitCodeOf(text: string | undefined): number | null {
 
 const reportWithinMs = 20_000;
 
-/** Callers that wait for a report from the engine. */
+/** Tracks callers that are waiting for an engine event. */
 class Waiters {
   readonly #waiting = new Set<{ reached: () => boolean; settle: (error: ChaosError | null) => void }>();
   #ended: ChaosError | null = null;

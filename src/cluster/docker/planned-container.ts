@@ -2,9 +2,9 @@ import { askedDefinition } from '../../system/asked-definition.ts';
 import type { ClusterPlan, PlannedNode, SystemDefinition } from '../../system/definition.ts';
 import { programEnvironment } from '../../system/program.ts';
 
-/** The command, environment and files of one node's container, as the system's definition describes them. */
+/** The command, environment and files for a node's container, as specified by the system definition. */
 export interface PlannedContainer {
-  /** The command to run. Undefined for the one in the image. */
+  /** The command to run, or undefined to use the image's default. */
   readonly command: readonly string[] | undefined;
   readonly environment: Readonly<Record<string, string>>;
   /** Contents of additional files, by absolute path. */

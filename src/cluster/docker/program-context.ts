@@ -10,8 +10,8 @@ import { programFolder } from '../../system/program.ts';
 import { type BuildContext, type ContextFile, filesAt, pathFrom } from './build-context.ts';
 
 /**
- * Collects the files of an unmodified Node.js program for an image: the folder of its package, and the packages that Node.js finds for it in folders
- * above, as in a monorepo. The folder `/app` in the image has the same structure as the folders on this machine, so imports find the same files.
+ * Creates the build context for an unmodified Node.js program. It contains the program's package folder, plus any dependencies that Node.js resolves
+ * from parent folders, as in a monorepo. The image's `/app` folder mirrors the local layout, so imports resolve to the same files.
  */
 export async function programContext(program: string): Promise<BuildContext> {
   const file = await realpath(program);
@@ -25,7 +25,7 @@ export async function programContext(program: string): Promise<BuildContext> {
   const root = rootOf(found.keys(), folder);
   const files = [...found].map(([path, copied]): [string, ContextFile] => {
     const place = pathFrom(root, path);
-    // Installed packages form a separate layer of the image. The engine reuses this layer if only the program changes.
+    // Installed packages go in a separate image layer, which the engine reuses if only the program changes.
     const isPackage = path !== file && place.split('/').includes('node_modules');
     return [`${isPackage ? 'packages' : 'program'}/app/${place}`, copied];
   });
@@ -36,8 +36,8 @@ export async function programContext(program: string): Promise<BuildContext> {
 const starter = 'start-program.js';
 
 /**
- * The files that a container needs to run a program in TypeScript. They include a compiler, because Node.js 20 has none. Simulations use the same
- * compiler.
+ * The files that a container needs to run a TypeScript program. They include a compiler, because Node.js 20 has none built in. Simulations use the
+ * same compiler.
  */
 async function starterFiles(): Promise<readonly (readonly [string, ContextFile])[]> {
   const place = 'packages/raft-chaos';
@@ -64,21 +64,21 @@ function programDockerfile(folder: string, program: string): string {
   return `${lines.join('\n')}\n`;
 }
 
-/** The innermost folder that contains all these files. It becomes `/app` in the image. */
+/** Returns the deepest common ancestor of these paths, which becomes `/app` in the image. */
 function rootOf(paths: Iterable<string>, folder: string): string {
   let root = folder;
   for (const path of paths) while (relative(root, path).startsWith(`..${sep}`)) root = dirname(root);
-  // `/app` must not replace a folder `node_modules`, because packages find each other only in a folder with that name.
+  // A `node_modules` folder must not become `/app`, because packages can resolve each other only inside a folder with that name.
   return basename(root) === 'node_modules' ? dirname(root) : root;
 }
 
-/** Maximum number of files in the build context. A stray `package.json` in a home folder would otherwise copy all of it. */
+/** The maximum number of files in the build context. Without a limit, a stray `package.json` in a home folder would pull in that entire folder. */
 const maxFiles = 200_000;
 
-/** The files and links that a program in this folder may need, by their paths on this machine. */
+/** Returns the files and symlinks that a program in this folder may need, keyed by local path. */
 async function filesFor(folder: string): Promise<ReadonlyMap<string, ContextFile>> {
   const found = new Map<string, ContextFile>();
-  // This set grows during the loop, because packages depend on other packages.
+  // This set grows during the loop as transitive dependencies are found.
   const packages = new Set([folder]);
   const addDependencies = async (manifest: string): Promise<void> => {
     for (const name of await dependenciesIn(manifest)) {
@@ -107,25 +107,25 @@ async function filesFor(folder: string): Promise<ReadonlyMap<string, ContextFile
   return found;
 }
 
-/** A symbolic link in the image, from `path` to `target`. The link is relative, because the files have other absolute paths in the image. */
+/** Creates a symlink entry from `path` to `target`. The link is relative, because absolute paths are different in the image. */
 function linkBetween(path: string, target: string): ContextFile {
   return { link: pathFrom(dirname(path), target) };
 }
 
-/** The names of folders that are not copied into the image. Tools create these folders, and change them even if the program stays the same. */
+/** Folders that are never copied into the image. Tools create them, and modify them even when the program has not changed. */
 const neverNeeded: ReadonlySet<string> = new Set(['.git', '.cache', '.vite']);
 
 async function* entriesBelow(folder: string): AsyncGenerator<Dirent> {
   for (const entry of await readdir(folder, { withFileTypes: true })) {
     if (entry.isDirectory() && !neverNeeded.has(entry.name)) yield* entriesBelow(join(folder, entry.name));
-    // If `node_modules` is a link itself, there are links to the single packages instead.
+    // Skip a symlinked `node_modules`. Its packages are linked individually instead.
     else if (entry.isFile() || (entry.isSymbolicLink() && entry.name !== 'node_modules')) yield entry;
   }
 }
 
 /**
- * Returns a function that tells whether `.dockerignore` leaves out a path in the package's folder. Installed packages are never left out, because
- * nothing installs them in this image.
+ * Returns a predicate for whether `.dockerignore` excludes a path in the package folder. Installed packages are never excluded, because the image
+ * build does not install them.
  */
 async function ignoredIn(folder: string): Promise<(path: string) => boolean> {
   const text = await readFile(join(folder, '.dockerignore'), 'utf8').catch(() => '');
@@ -135,7 +135,7 @@ async function ignoredIn(folder: string): Promise<(path: string) => boolean> {
 }
 
 async function dependenciesIn(manifest: string): Promise<readonly string[]> {
-  // A file with invalid JSON is treated as empty, because some packages contain such files for their tests.
+  // Treat invalid JSON as empty, because some packages ship invalid manifests as test fixtures.
   const content: unknown = await readFile(manifest, 'utf8')
     .then(JSON.parse)
     .catch(() => null);
@@ -146,13 +146,13 @@ async function dependenciesIn(manifest: string): Promise<readonly string[]> {
   );
 }
 
-/** The place where Node.js finds a package that a file in `folder` imports. Null if it is not installed. */
+/** Returns the path that Node.js resolves a package to when it is imported from `folder`, or null if it is not installed. */
 function installedFor(folder: string, name: string): string | null {
   const places = foldersFrom(folder).map((each) => join(each, 'node_modules', name));
   return places.find((place) => existsSync(place)) ?? null;
 }
 
-/** A folder, and all folders above it. */
+/** Returns a folder and all of its ancestors. */
 function foldersFrom(folder: string): readonly string[] {
   const above = dirname(folder);
   return above === folder ? [folder] : [folder, ...foldersFrom(above)];

@@ -10,11 +10,11 @@ import type { Pod } from './make-pods.ts';
 export interface ReadinessRequest {
   readonly system: SystemDefinition;
   readonly plan: ClusterPlan;
-  /** The nodes, each with the object that the system's functions receive for it. */
+  /** The nodes, each with the handle that is passed to the system's functions. */
   readonly nodes: readonly { readonly pod: Pod; readonly tested: TestedNode }[];
   /** Called before each attempt. Throws if the cluster has been stopped. */
   readonly throwIfStopped: () => void;
-  /** Receives a message every 10 seconds about what is still missing. */
+  /** Receives a message every 10 seconds describing what is not ready yet. */
   readonly say: (line: string) => void;
 }
 
@@ -22,8 +22,8 @@ const pollMs = 50;
 const sayEveryMs = 10_000;
 
 /**
- * Waits until every node is ready, and then the whole cluster. If a node exits or time runs out, rejects with `node-not-up` or
- * `cluster-not-ready`, and with the last output of the nodes.
+ * Waits for every node to be ready, and then for the cluster as a whole. If a node exits or the wait times out, rejects with `node-not-up` or
+ * `cluster-not-ready`. The error includes the nodes' last output.
  */
 export async function untilReady({ system, plan, nodes, throwIfStopped, say }: ReadinessRequest): Promise<void> {
   const { ready = {} } = system;
@@ -62,14 +62,14 @@ interface Wait {
   readonly timeoutMs: number;
   readonly throwIfStopped: () => void;
   readonly waiting: (reason: string) => void;
-  /** Describes a node that has exited. Null if none has. */
+  /** Describes a node that has exited, or returns null if none has. */
   readonly ended: () => string | null;
   readonly failed: (reason: string) => Promise<ChaosError>;
 }
 
 /**
- * Repeats `attempt` until it succeeds or the time is up. The time limit also applies while an attempt hangs, as those of database drivers may do. On an
- * overloaded machine there is more time, but not for a node that listens on other ports than its own.
+ * Retries `attempt` until it succeeds or times out. The timeout applies even if an attempt hangs, as database drivers sometimes do. The timeout is
+ * extended on an overloaded machine, unless the node is listening on the wrong port.
  */
 async function patiently({ attempt, timeoutMs, throwIfStopped, waiting, ended, failed }: Wait): Promise<void> {
   const deadline = patientDeadline(timeoutMs);
@@ -108,7 +108,7 @@ async function patiently({ attempt, timeoutMs, throwIfStopped, waiting, ended, f
   }
 }
 
-/** Describes the end of a node. Null if it runs, or if a supervisor may still restart it. */
+/** Describes how a node exited. Returns null if it is running, or if a supervisor may still restart it. */
 function endOf({ node, life }: Pod, { restart }: SystemDefinition): string | null {
   const isOver = life.starts > 0 && !life.alive && (restart === undefined || life.isLeftDead);
   return isOver ? `${node} has ended with status ${life.exitCode}` : null;
@@ -123,10 +123,13 @@ async function notReady(code: string, what: string, reason: string, pods: readon
   });
 }
 
-/** The error of a node that accepts connections, but not where its clients expect it. */
+/** Thrown when a node is listening, but not on the address or port that its clients expect. */
 class WrongPort extends Error {}
 
-/** Checks the client port from inside the pod. From outside, a forwarded port accepts connections before the node does. */
+/**
+ * Checks the client port from inside the pod. A check from outside would be misleading, because a forwarded port accepts connections before the node
+ * does.
+ */
 async function takesConnections({ process, link }: Pod, port: number): Promise<void> {
   const { connection } = await process.observe();
   if (connection === 'accepted') return;

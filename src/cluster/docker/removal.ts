@@ -13,16 +13,17 @@ export interface Removed {
 const deadlineMs = 20_000;
 const retryMs = 50;
 
-/** The time that the engine gets to notice that the last container has left a network, in milliseconds. */
+/** How long to give the engine to notice that the last container has left a network, in milliseconds. */
 const emptyNetworkMs = 5000;
 
-/** The time limit for removing a cluster from one engine, in milliseconds. An unreachable engine would never answer. */
+/** The timeout for removing a cluster from one engine, in milliseconds. An unreachable engine would never respond. */
 const engineMs = 30_000;
 
 /**
- * Removes all containers, volumes and networks of a cluster, in whatever state they are. Rejects with `not-removed` if something remains.
+ * Removes all of a cluster's containers, volumes and networks, regardless of their state. Rejects with `not-removed` if anything remains.
  *
- * A busy engine may refuse to remove an empty network until the engine is restarted. That is only reported through `say`.
+ * A busy engine may refuse to remove an empty network until the engine is restarted. This case is reported through `say` and does not cause a
+ * rejection.
  */
 export async function removeCluster(
   docker: Docker,
@@ -35,7 +36,7 @@ export async function removeCluster(
   const deadline = patientDeadline(deadlineMs);
   let emptyDeadline: Deadline | null = null;
   let obstacle: unknown;
-  // The removal is repeated, because agents remove themselves when they exit, and a network cannot be removed while a container is leaving it.
+  // Retry in a loop, because agents remove themselves on exit, and a network cannot be removed while a container is still leaving it.
   for (;;) {
     const containers = await docker.listContainers({ all: true, filters });
     const networks = containers.length > 0 || !withNetworks ? [] : await docker.listNetworks({ filters });
@@ -77,8 +78,8 @@ export async function removeCluster(
 }
 
 /**
- * Removes a cluster from all its engines at once, so that an unreachable engine does not block the others. The network is removed last,
- * from the first engine, because it must be empty everywhere.
+ * Removes a cluster from all of its engines in parallel, so that an unreachable engine does not block the others. The network is removed last, from
+ * the first engine, because it must be empty on every engine.
  */
 export async function removeFromEngines(
   engines: Engines,

@@ -2,15 +2,15 @@ import nodeModule from 'node:module';
 import { createJiti } from 'jiti';
 
 /**
- * Runs a program in TypeScript as Node.js runs one in JavaScript: `node start-program.js PROGRAM ARGUMENTS...`. This file is copied into containers
- * together with the compiler jiti. The command `jiti` is not used, because it leaves `require.main` empty, so that programs would believe that they
- * are only imported.
+ * Runs a TypeScript program the way Node.js runs a JavaScript one: `node start-program.js PROGRAM ARGUMENTS...`. This file is copied into containers
+ * along with the jiti compiler. The `jiti` CLI is not used because it leaves `require.main` unset, which makes programs think they are being
+ * imported.
  */
 process.argv.splice(1, 1);
 const program = process.argv[1] as string;
 const main = new nodeModule.Module(program);
 process.mainModule = main;
-// The compiler jiti creates a module object for each file. For the program it gets the object `main` instead, which Node.js knows as the main module.
+// jiti creates a module object for each file. For the program itself, substitute `main`, which Node.js treats as the main module.
 nodeModule.Module = new Proxy(nodeModule.Module, {
   construct: (made, args) => (args[0] === program ? main : Reflect.construct(made, args)),
 });

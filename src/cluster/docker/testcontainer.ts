@@ -3,7 +3,7 @@ import type { GenericContainer } from 'testcontainers';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
 import { prepareTestcontainers } from './engine.ts';
 
-/** The part of a container's settings that the system's author chooses. */
+/** The container settings that the system's author controls. */
 export interface ContainerSettings {
   readonly create: Docker.ContainerCreateOptions;
   readonly host: Docker.HostConfig;
@@ -11,7 +11,7 @@ export interface ContainerSettings {
   readonly archives: readonly { readonly tar: NodeJS.ReadableStream; readonly target: string }[];
 }
 
-/** Private members of a container object of the package testcontainers. They have existed since version 10. */
+/** Private members of a `testcontainers` container object. They have existed since version 10. */
 interface Inside {
   readonly createOpts: Docker.ContainerCreateOptions;
   readonly hostConfig: Docker.HostConfig;
@@ -22,8 +22,8 @@ interface Inside {
 }
 
 /**
- * Reads the settings from a container object of the package testcontainers. Ready-made modules of this package complete their settings only in
- * `start`. So `start` is called, and stopped just before it would create the container. By then it has pulled the image.
+ * Extracts the settings from a `testcontainers` container object. That package's prebuilt modules finalize their settings only in `start`, so this
+ * calls `start` and aborts it just before the container would be created. By that point, the image has been pulled.
  */
 export async function settingsOf(container: GenericContainer): Promise<ContainerSettings> {
   const inside = container as unknown as Inside;
@@ -45,7 +45,7 @@ export async function settingsOf(container: GenericContainer): Promise<Container
   const files = await inside.createArchiveToCopyToContainer();
   files.finalize();
   const { Image, Cmd, Entrypoint, Env, User, WorkingDir } = inside.createOpts;
-  // These settings are left out, because the pod determines ports, names and addresses.
+  // Omit these settings, because the pod controls ports, names and addresses.
   const { PortBindings, ExtraHosts, NetworkMode, AutoRemove, ...host } = inside.hostConfig;
   return {
     create: withoutUndefined({ Image, Cmd, Entrypoint, Env, User, WorkingDir }),

@@ -3,18 +3,18 @@ import { dirname } from 'node:path';
 import { writeError } from '../../base/errors.ts';
 
 /**
- * Extracts the regular files of a tar stream. `place` maps each path in the archive, which may be malicious, to a path on disk, or to
- * null to skip the file. Rejects with a ChaosError if a file cannot be written.
+ * Extracts the regular files from a tar stream. `place` maps each archive path, which may be malicious, to a path on disk, or to null to skip the
+ * file. Rejects with a ChaosError if a file cannot be written.
  *
- * The package `tar-stream` is not used, because it drops the last bytes of an incomplete file. The engine's stream is incomplete if a
- * node shortens a file while it is being copied.
+ * `tar-stream` is not used because it drops the last bytes of an incomplete file. The engine's stream ends early if a node truncates a file while it
+ * is being copied.
  */
 export async function untar(archive: AsyncIterable<Buffer>, place: (path: string) => string | null): Promise<void> {
   const chunks = archive[Symbol.asyncIterator]();
   try {
     await extract(sourceOf(chunks), place);
   } finally {
-    // The stream is closed, because there may be padding after the archive's end mark. Unread bytes would keep the connection open.
+    // Close the stream explicitly. Padding may follow the end-of-archive marker, and unread bytes would keep the connection open.
     await chunks.return?.();
   }
 }
@@ -74,7 +74,7 @@ function sourceOf(chunks: AsyncIterator<Buffer>): Source {
   };
 }
 
-/** Waits for an operation on a file or directory. If it fails, the error names the path and a remedy. */
+/** Awaits a filesystem operation. On failure, throws an error that includes the path and a remedy. */
 export async function onDisk<T>(path: string, work: Promise<T>): Promise<T> {
   try {
     return await work;
@@ -83,7 +83,7 @@ export async function onDisk<T>(path: string, work: Promise<T>): Promise<T> {
   }
 }
 
-/** Copies one file of the archive. Returns false if the stream ended inside it. */
+/** Copies one file from the archive. Returns false if the stream ends partway through the file. */
 async function copy(source: Source, size: number, target: string | null): Promise<boolean> {
   const file = target === null ? null : await create(target);
   let left = size;
@@ -95,7 +95,7 @@ async function copy(source: Source, size: number, target: string | null): Promis
       await file?.append(bytes);
     }
   } catch (thrown) {
-    // An error from closing the file is ignored, so that the caller gets the first error.
+    // Ignore errors from `close`, so that the caller sees the original error.
     await file?.close().catch(() => undefined);
     throw thrown;
   }
@@ -117,7 +117,7 @@ async function create(path: string): Promise<NewFile> {
   };
 }
 
-/** The size of a file according to its tar header. It is written in octal digits, or from 8 GiB on as a binary number whose highest bit is set. */
+/** Reads the file size from a tar header. The size is stored in octal or, for files of 8 GiB or more, in binary with the high bit set. */
 function sizeOf(header: Buffer): number {
   if (((header[124] as number) & 0x80) !== 0) return Number(header.readBigUInt64BE(128));
   return Number.parseInt(cString(header.subarray(124, 136)).trim() || '0', 8);
@@ -131,8 +131,8 @@ function pathOf(header: Buffer): string {
 }
 
 /**
- * The `path` in an extended tar header; null if there is none. The header consists of records `LENGTH KEY=VALUE\n`, where LENGTH counts the whole
- * record.
+ * Returns the `path` value from a pax extended header, or null if there is none. The header consists of `LENGTH KEY=VALUE\n` records, where LENGTH
+ * covers the whole record.
  */
 function paxPath(content: Buffer): string | null {
   for (let at = 0; at < content.length; ) {

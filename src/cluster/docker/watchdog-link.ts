@@ -7,16 +7,16 @@ import { builtFolder } from '../../base/real/package-folder.ts';
 import { patientTimeout } from '../../base/real/patience.ts';
 import { notBuilt } from './build-context.ts';
 
-/** The controller's connection to its watchdog, which removes the cluster if this process ends without calling `dismiss`. */
+/** The controller's connection to its watchdog, which removes the cluster if this process exits without calling `dismiss`. */
 export interface Watchdog {
-  /** Ends the watchdog. Must be called after everything has been removed. */
+  /** Stops the watchdog. Must be called after everything has been removed. */
   dismiss(): Promise<void>;
 }
 
-/** Describes the cluster that a watchdog guards. The watchdog gets this description as a JSON argument. */
+/** The cluster that a watchdog guards. Passed to the watchdog as a JSON argument. */
 export interface GuardedCluster {
   readonly clusterId: string;
-  /** The id of the run, for people who see the watchdog in the output of `ps`. */
+  /** The run ID, included so that the watchdog can be identified in `ps` output. */
   readonly runId: string;
   readonly engines: readonly string[];
   /** Ids of containers that the harness did not create. The watchdog leaves them running. */
@@ -31,7 +31,7 @@ const endWithinMs = 2_000;
 export async function armWatchdog(guarded: GuardedCluster): Promise<Watchdog> {
   const path = join(builtFolder, program);
   if (!existsSync(path)) throw notBuilt(program);
-  // Detached, so that Ctrl-C or a signal to the controller's process group does not reach it.
+  // Spawn the watchdog detached, so that it does not receive Ctrl-C or other signals sent to the controller's process group.
   const child = spawn(process.execPath, [path, JSON.stringify(guarded)], {
     detached: true,
     stdio: ['pipe', 'pipe', 'pipe'],
@@ -40,7 +40,7 @@ export async function armWatchdog(guarded: GuardedCluster): Promise<Watchdog> {
     child.once('exit', () => resolve());
     child.once('error', () => resolve());
   });
-  // An error is ignored here, because the watchdog may already have ended.
+  // Ignore write errors, because the watchdog may already have exited.
   child.stdin.on('error', () => undefined);
 
   await new Promise<void>((resolve, reject) => {
@@ -65,7 +65,7 @@ export async function armWatchdog(guarded: GuardedCluster): Promise<Watchdog> {
       resolve();
     });
   });
-  // This process may exit while the watchdog is still running.
+  // Do not let the watchdog keep this process alive.
   child.unref();
   for (const stream of [child.stdin, child.stdout, child.stderr]) (stream as Socket).unref();
 

@@ -1,7 +1,6 @@
 /**
- * The watchdog of one cluster: a separate process that removes what a dead controller has left behind. Its standard input closes when the
- * controller ends, however that happens. If it has received `done` before, there is nothing to remove. Its argument is a `GuardedCluster`
- * as JSON.
+ * A cluster's watchdog: a separate process that cleans up after a dead controller. Its stdin closes when the controller exits for any reason. If it
+ * received `done` first, there is nothing to clean up. Its only argument is a JSON-encoded `GuardedCluster`.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { restoreServices } from './compose-project.ts';
@@ -9,19 +8,19 @@ import { connectEngines } from './engine.ts';
 import { removeFromEngines } from './removal.ts';
 import type { GuardedCluster } from './watchdog-link.ts';
 
-/** The time for which the watchdog looks for further containers, in milliseconds. The engine may still create one after the controller has died. */
+/** How long the watchdog keeps looking for more containers, in milliseconds. The engine may still create one after the controller has died. */
 const lateMs = 3_000;
 const retryMs = 200;
-/** Time limit for the removal, in milliseconds. `raft-chaos clean` can remove the rest later. */
+/** The cleanup timeout, in milliseconds. `raft-chaos clean` can remove the rest later. */
 const giveUpMs = 120_000;
 
-// The watchdog ignores signals to the controller's process group, because it must outlive the controller.
+// Ignore signals sent to the controller's process group, because the watchdog must outlive the controller.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const) process.on(signal, () => undefined);
 
 const { clusterId, engines: addresses, services } = JSON.parse(process.argv[2] ?? '') as GuardedCluster;
-// The watchdog connects to the engines at once, because this also loads all code. Later the program's files may have been replaced or removed.
+// Connect to the engines up front, which also loads all the required code. The program's files may be replaced or removed later.
 const engines = await connectEngines(addresses);
-// Errors of the output streams are ignored, because nobody reads them after the controller has died.
+// Ignore errors on the output streams, which have no reader once the controller has died.
 for (const output of [process.stdout, process.stderr]) output.on('error', () => undefined);
 process.stdout.write('armed\n');
 
@@ -47,13 +46,13 @@ function restored(): Promise<boolean> {
   );
 }
 
-/** Reads until the input ends or breaks. */
+/** Reads until end of input or a read error. */
 async function readAll(input: AsyncIterable<Buffer>): Promise<string> {
   let text = '';
   try {
     for await (const piece of input) text += piece.toString('latin1');
   } catch {
-    // A broken connection also counts as the end of the input.
+    // Treat a broken connection as end of input.
   }
   return text;
 }

@@ -10,12 +10,12 @@ import { TestedNode } from '../../system/tested-node.ts';
 import type { Cluster, DirectoryFaults, OtherCluster } from '../cluster.ts';
 import type { SimNode } from './sim-node.ts';
 
-/** The parts of a simulated cluster that the faults of its data need. */
+/** The parts of a simulated cluster that data directory faults depend on. */
 export interface DirectoryPorts {
   readonly cluster: Pick<Cluster, 'clock' | 'plan' | 'system' | 'nodes' | 'kill' | 'restart'> &
     Pick<TestedCluster, 'call'>;
   readonly nodes: ReadonlyMap<string, SimNode>;
-  /** Makes a machine that runs the node with this name as a part of another cluster. */
+  /** Creates a machine that runs the named node as part of a second cluster. */
   readonly makeCopy: (machine: string, node: string, system: SystemDefinition, plan: ClusterPlan) => SimNode;
   readonly client: () => RequestClient;
   readonly broken: (rule: BrokenRule) => void;
@@ -24,15 +24,17 @@ export interface DirectoryPorts {
 type TestedCluster = ConstructorParameters<typeof TestedNode>[1];
 
 const pollMs = 20;
-/** The time limit for the others to get to know a restarted node, in milliseconds. They do so with the first connection, unless other faults cut it. */
+/**
+ * How long to wait for the peers to recognize a restarted node, in milliseconds. This happens on the first connection, unless another fault cuts it.
+ */
 const acquaintanceMs = 1000;
-/** The time for which a node works after its disk was copied, in milliseconds. The copy lacks what the node promises in this time. */
+/** How long a node keeps running after its disk is copied, in milliseconds. Any promises it makes in that time are missing from the copy. */
 const workMs = 300;
 const requestMs = 2000;
-/** The time limit for another cluster to elect its first leader and to apply its log, in milliseconds. */
+/** How long to wait for a second cluster to elect its first leader and apply its log, in milliseconds. */
 const beginningMs = 5000;
 
-/** Replaces the data of the nodes of a simulated cluster, and begins other clusters with it. */
+/** Replaces node data in a simulated cluster, and starts second clusters from that data. */
 export function simDirectories(
   observer: DirectoryObserver,
   { cluster, nodes, makeCopy, client, broken }: DirectoryPorts,
@@ -44,7 +46,7 @@ export function simDirectories(
   const active = new Map<string, () => Promise<void>>();
   const nodeOf = (name: string): SimNode => present(nodes.get(name), () => `${name} is a node of this cluster`);
 
-  /** Whether the node has its own data, and any other data would be refused. No second fault may touch the data meanwhile. */
+  /** Whether the node has its original data and its peers would reject any replacement. No other fault may be affecting the data at the same time. */
   const isReplaceable = (name: string): boolean => {
     const all = [...nodes.values()];
     const isSound = all.every(
@@ -77,7 +79,7 @@ export function simDirectories(
     const path = `backup-${fault}`;
     const access = accessTo(cluster, client, (name) => name);
     const original = new TestedNode(through, access, requestMs);
-    // The database of a program is copied before the backup is taken, as the guide of the library says.
+    // Copy the program's database before taking the backup, as the library's guide instructs.
     const before = nodeOf(through).host.disk.copy();
     const positions = await Promise.all(
       cluster.nodes.map((name) => backups.position(new TestedNode(name, access, requestMs)).catch(() => 0)),
@@ -89,7 +91,7 @@ export function simDirectories(
       return { isDone: false, sentence: `${through} takes no backup: ${asChaosError(error, 'backup').message}` };
     }
     const backup = nodeOf(through).host.disk.copy().get(path);
-    // Another fault may have taken the disk meanwhile.
+    // Another fault may have replaced the disk in the meantime.
     if (backup === undefined) return { isDone: false, sentence: `${through} lost its backup at once` };
     const content = new Map([...before].filter(([name]) => name !== backups.replaced));
     content.set(path, backup);
@@ -147,7 +149,7 @@ export function simDirectories(
       return at < 0 ? null : `${cluster.nodes[at]} leads term ${statuses[at]?.term} there`;
     };
     let seen: string | null = null;
-    // The copies are started twice. At the second start, their logs may name other addresses than at the first.
+    // Start the copies twice, because on the second start their logs may contain different addresses.
     for (const _ of [1, 2]) {
       for (const copy of copies) copy.end('killed');
       await Promise.all(copies.map((copy) => copy.start().catch(() => undefined)));
@@ -194,7 +196,7 @@ export function simDirectories(
   };
 }
 
-/** Sends requests to the nodes at their places in another cluster. */
+/** Routes requests to the nodes' counterparts in a second cluster. */
 function accessTo(
   { clock, system }: Pick<Cluster, 'clock' | 'system'>,
   client: () => RequestClient,

@@ -24,7 +24,7 @@ export function simDisks(nodeOf: (name: string) => SimNode): DiskFaults & { mend
       const node = nodeOf(name);
       const { flips, host } = node;
       const place = node.damage?.placeIn(host.disk, share) ?? null;
-      // The bit is flipped back later, when the disk may have its true content again.
+      // Do not flip bits in replaced data: the original data may have been restored by the time the bit is flipped back.
       if (node.trueContent !== null) return null;
       if (place === null || !host.disk.flipBit(place.path, place.byte, bit)) return null;
       const flipped = { ...place, bit };

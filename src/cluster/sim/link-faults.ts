@@ -3,12 +3,12 @@ import type { MemoryNetwork } from '../../base/memory/network.ts';
 import type { DroppedOnLink, Link } from '../cluster.ts';
 import { CutTable } from '../cut-table.ts';
 
-/** Cuts and degrades the links of a simulated network. It remembers which fault affects which links. */
+/** Cuts and degrades links in a simulated network, and tracks which fault affects which links. */
 export class LinkFaults {
   readonly #network: MemoryNetwork;
   readonly #cuts = new CutTable();
   readonly #degraded = new Map<string, readonly Link[]>();
-  /** For each cut link: the number of messages that it had dropped before it was cut. */
+  /** Each cut link's dropped-message count at the time it was cut. */
   readonly #droppedBefore = new Map<string, number>();
 
   constructor(network: MemoryNetwork) {
@@ -45,7 +45,7 @@ export class LinkFaults {
     for (const fault of [...this.#degraded.keys()]) this.restore(fault);
   }
 
-  /** The number of messages that each cut link has dropped since its cut. */
+  /** The number of messages dropped on each cut link since it was cut. */
   dropped(): DroppedOnLink[] {
     return this.#cuts.links().map((link) => ({
       ...link,

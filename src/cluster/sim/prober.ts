@@ -5,14 +5,14 @@ import type { Connection, Network } from '../../base/network.ts';
 import type { Echoes, NodeObservation } from '../cluster.ts';
 import { measureEchoes } from '../echoes.ts';
 
-/** The port of the test servers. */
+/** The port that the probe servers listen on. */
 export const probePort = 9000;
 const probeTimeoutMs = 300;
 const headerBytes = 8;
 
 /**
- * Starts a test server on the machine of a node. The server answers connection tests and echoes messages. It uses the node's links, but also works
- * while the node is dead. It must be started again after each end of the node's process.
+ * Starts a probe server on a node's machine. The server accepts test connections and echoes messages. It uses the node's links, but works even while
+ * the node is dead. It must be restarted each time the node's process exits.
  */
 export function answerProbes(node: string, network: Network): void {
   network.listen(
@@ -22,7 +22,7 @@ export function answerProbes(node: string, network: Network): void {
   );
 }
 
-/** Whether a test connection to the machine of node `to` succeeds. */
+/** Whether a test connection to the machine hosting node `to` succeeds. */
 export function probe(clock: Clock, network: Network, to: string): Promise<boolean> {
   return tryConnect(clock, network, to, probePort).then((met) => met === 'accepted');
 }
@@ -36,7 +36,7 @@ export function tryConnect(
 ): Promise<NodeObservation['connection']> {
   return clock.promise((resolve) => {
     let met: NodeObservation['connection'] = 'refused';
-    // The timer ends the test if the other machine crashes, because the connection is then never closed.
+    // Time out in case the remote machine crashes, which would leave the connection open forever.
     const timer = clock.setTimer(probeTimeoutMs, () => {
       connection.close();
       resolve('timeout');
@@ -58,7 +58,7 @@ export function tryConnect(
   });
 }
 
-/** Sends `count` numbered test messages to the node `to`, and measures the echoes. Each message has `messageBytes` bytes. */
+/** Sends `count` numbered test messages of `messageBytes` bytes each to node `to`, and measures the echoes. */
 export function exchange(
   clock: Clock,
   network: Network,
@@ -84,7 +84,7 @@ function echoMessages(connection: Connection): void {
   });
 }
 
-/** The bytes of a test message: its length, its number and padding. */
+/** Encodes a test message as its length, its sequence number and padding. */
 function messageOf(number: number, messageBytes: number): Uint8Array {
   return new ByteWriter(messageBytes)
     .u32(messageBytes)

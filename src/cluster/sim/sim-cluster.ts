@@ -45,12 +45,12 @@ import { type Observers, SimNode, type SimulatedProgram } from './sim-node.ts';
 
 const clientHost = 'clients';
 /**
- * The name of the host that sends status requests. The clients have another host, so that status requests do not change their latencies. The
- * latencies of this host depend only on the time, and change every 5 ms. So earlier status requests do not change how long a fault takes.
+ * The host that sends status requests. It is separate from the client host, so that status requests do not perturb client latencies. Its own
+ * latencies depend only on the current time, and change every 5 ms. As a result, earlier status requests cannot affect how long a fault takes.
  */
 const observerHost = 'observer';
 const readyPollMs = 50;
-/** The spare addresses, for nodes that change their address. There are only two, so that nodes soon get addresses that others had before. */
+/** Spare addresses for nodes that move. There are only two, so that a node soon ends up with another node's former address. */
 const spareAddresses = ['spare-1', 'spare-2'];
 
 export interface SimOptions extends ClusterOptions {
@@ -58,21 +58,23 @@ export interface SimOptions extends ClusterOptions {
   readonly system: SystemDefinition;
   /** The values of the system's own options. */
   readonly systemOptions?: Readonly<Record<string, string>>;
-  /** The normal latencies of messages between nodes, of syncs to disk and of reads from disk. */
+  /** The baseline latencies for messages between nodes, disk syncs and disk reads. */
   readonly linkLatency: Delays;
   readonly syncLatency: Delays;
   readonly readLatency: Delays;
   /** Whether the nodes write traces. */
   readonly traced: boolean;
-  /** Whether the harness checks the rules of the protocol after each step of a node. */
+  /** Whether the harness checks the protocol rules after every step that a node takes. */
   readonly watched: boolean;
-  /** Time limit for a scenario, in simulated milliseconds. A scenario that takes longer is rejected with `virtual-timeout`. */
+  /** The scenario timeout, in simulated milliseconds. A scenario that exceeds it is rejected with `virtual-timeout`. */
   readonly patienceMs: number;
-  /** The source of random numbers for the cluster. By default it is derived from the seed. */
+  /** The cluster's random number generator. Derived from the seed by default. */
   readonly random?: RenewableRandom;
 }
 
-/** A simulated cluster in memory. It runs the same program as the containers, on virtual time, and is fully determined by the seed. */
+/**
+ * An in-memory simulated cluster. It runs the same program as the containers, but in virtual time, and its behaviour is fully determined by the seed.
+ */
 export class SimCluster implements Cluster {
   readonly backend = 'sim';
   system: SystemDefinition;
@@ -95,7 +97,7 @@ export class SimCluster implements Cluster {
   readonly #world: MemoryWorld;
   readonly #links: LinkFaults;
   readonly #nodes = new Map<string, SimNode>();
-  /** The machines of other clusters, which have begun with copies of this one's data. */
+  /** Machines belonging to other clusters that were started from copies of this cluster's data. */
   readonly #copies: SimNode[] = [];
   readonly #addresses: Map<string, string>;
   readonly #freeAddresses = [...spareAddresses];
@@ -228,7 +230,7 @@ export class SimCluster implements Cluster {
     }
   }
 
-  /** Pauses a node. In a simulation, all methods of pausing have the same effect. */
+  /** Pauses a node. All pause methods have the same effect in a simulation. */
   async pause(name: string, _how: PauseMethod): Promise<void> {
     const node = this.#node(name);
     if (node.state !== 'running') return;
@@ -258,13 +260,13 @@ export class SimCluster implements Cluster {
     });
   }
 
-  /** Starts a dead node again, without waiting until it is ready. If the start fails, this is reported like any other exit. */
+  /** Restarts a dead node without waiting for it to be ready. A failed start is reported like any other exit. */
   async restart(name: string): Promise<void> {
     const node = this.#node(name);
     if (node.state === 'dead') node.start().catch(() => undefined);
   }
 
-  /** Restarts the node. There is no other version to install, because a simulated program has only one. */
+  /** Just restarts the node, because a simulated program has only one version. */
   async upgrade(name: string): Promise<string> {
     await this.kill(name);
     await this.restart(name);
@@ -320,10 +322,7 @@ export class SimCluster implements Cluster {
     this.#observer = null;
   }
 
-  /**
-   * The rare states that the nodes have reached so far. If the nodes write traces (`traced`), the states that the programs report themselves are
-   * missing.
-   */
+  /** The rare states that the nodes have reached so far. If `traced` is set, states reported by the programs themselves are not included. */
   reachedStates(): readonly string[] {
     const watched = this.#watch?.reachedStates([...this.#nodes.values()].map(({ host }) => host.disk)) ?? [];
     return [...watched, ...this.#reached];
@@ -338,7 +337,7 @@ export class SimCluster implements Cluster {
     this.#node(name).endedBy(new Error('crashed'));
   }
 
-  /** Prepares the functions of a user's system definition, so that they run on virtual time. */
+  /** Sets up the functions in a user's system definition to run in virtual time. */
   async #startClients(ports: HostPorts): Promise<void> {
     const { simulateClients } = this.system;
     if (simulateClients === undefined) return;
@@ -367,8 +366,8 @@ export class SimCluster implements Cluster {
   }
 
   /**
-   * Starts these nodes, and waits until they are ready. A node is ready when `simulate` resolves. If it runs a `program`, it must also meet the
-   * condition `ready.node`, as in a container.
+   * Starts these nodes and waits until they are ready. A node is ready once `simulate` resolves. A node that runs a `program` must also pass the
+   * `ready.node` check, as it would in a container.
    */
   async #started(names: readonly string[]): Promise<void> {
     await Promise.all(names.map((name) => started(this.#node(name))));
@@ -383,7 +382,7 @@ export class SimCluster implements Cluster {
     );
   }
 
-  /** Calls `look`, a function of the system definition, again and again until it resolves. */
+  /** Retries `look`, a readiness check from the system definition, until it succeeds or times out. */
   async #poll(what: string, timeoutMs: number, look: () => Promise<unknown>): Promise<void> {
     let problem: unknown;
     const isReady = await pollUntil(this.clock, readyPollMs, deadlineAfter(this.clock, timeoutMs), () =>
@@ -503,7 +502,7 @@ export class SimCluster implements Cluster {
     });
   }
 
-  /** Calls the listeners in a separate event of the simulation, so that an error in a listener is not attributed to the node. */
+  /** Calls the listeners in a separate simulation event, so that an error in a listener is not attributed to the node. */
   #tell<T>(listeners: readonly ((news: T) => void)[], news: T): void {
     this.#world.clock.schedule(0, () => {
       for (const listener of listeners) listener(news);

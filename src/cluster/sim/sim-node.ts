@@ -10,9 +10,9 @@ import type { NodeCrash, NodeObservation } from '../cluster.ts';
 import { lastLines } from '../last-lines.ts';
 import { answerProbes } from './prober.ts';
 
-/** The program of a simulated node and its parameters. */
+/** A simulated node's program and its parameters. */
 export interface SimulatedProgram {
-  /** The name of the node, as its program and the other nodes know it. A copy of a node on another machine has the same. */
+  /** The node's name, as seen by its program and its peers. A copy of the node on another machine has the same name. */
   readonly node: string;
   readonly system: SystemDefinition;
   readonly plan: () => ClusterPlan;
@@ -20,7 +20,7 @@ export interface SimulatedProgram {
 }
 
 export interface Observers {
-  /** Returns the true time for the node's trace in nanoseconds, since the node's own clock may be wrong. Null if there is no trace. */
+  /** Returns the true time in nanoseconds for trace timestamps, since the node's own clock may be skewed. Null if tracing is off. */
   readonly traceTime: (() => number) | null;
   readonly watch: ClusterWatch | null;
   readonly reached: ((state: string) => void) | null;
@@ -31,11 +31,11 @@ export interface Observers {
 
 const unobserved = { traceTime: null, watch: null, reached: null };
 
-/** A simulated machine with its node program, and the program's output. */
+/** A simulated machine, along with the node program it runs and that program's output. */
 export class SimNode {
   readonly name: string;
   readonly host: MemoryHost;
-  /** The network access of the machine's test server. It does not depend on the node's process. */
+  /** The network interface for the machine's probe server. It is independent of the node's process. */
   readonly prober: Network;
   state: NodeObservation['state'] = 'dead';
   /** How the node's last process ended, for example `power off`. */
@@ -46,14 +46,17 @@ export class SimNode {
   /** The active disk faults, and the bits on the disk that are currently flipped. */
   readonly impairments = new Set<string>();
   readonly flips = new Set<FlippedBit>();
-  /** The true content of the disk, while a fault has replaced it; else null. Nothing observes the process then, for it is none of the cluster's. */
+  /**
+   * The disk's original content while a fault has replaced it, or null otherwise. While this is set, the process is not observed, because it is not
+   * really part of the cluster.
+   */
   trueContent: DirectoryContent | null = null;
   #flippedAtStart: readonly FlippedBit[] = [];
-  /** The clock of the node's process. Its events wait while the process is paused. */
+  /** The clock of the node's process. Its timers are held while the process is paused. */
   #clock: Clock | null = null;
-  /** The program's own function for an orderly exit. Null if the program has none. */
+  /** The program's graceful shutdown handler, or null if it has none. */
   #endInOrder: (() => Promise<unknown>) | null = null;
-  /** The functions to call when the process has ended. The list is empty unless the program was asked to end. */
+  /** Callbacks to run when the process exits. Empty unless the program has been asked to terminate. */
   #whenEnded: (() => void)[] = [];
   readonly #program: SimulatedProgram;
   readonly #observers: Observers;
@@ -79,10 +82,7 @@ export class SimNode {
     return this.#program.system.observer?.damage;
   }
 
-  /**
-   * Starts the program, and resolves when the program answers. If the start fails, this function rejects, and the exit is also reported through
-   * `crashed`.
-   */
+  /** Starts the program and resolves once it is responding. If startup fails, rejects and also reports the exit through `crashed`. */
   async start(): Promise<void> {
     const { clock, disk, files, network, sockets, requestServer, requestClient, eventLoop } = this.host.start(
       (error) => {
@@ -140,7 +140,7 @@ export class SimNode {
     }
   }
 
-  /** Ends the program. Does nothing if the node is dead. */
+  /** Stops the program. Does nothing if the node is dead. */
   end(how: 'killed' | 'exited with 0' | 'exited with 1'): void {
     if (this.state === 'dead') return;
     this.host.crash();
@@ -154,7 +154,7 @@ export class SimNode {
     for (const tell of this.#whenEnded.splice(0)) tell();
   }
 
-  /** Asks the program to end. `done` is called when it has ended, for whatever reason. */
+  /** Asks the program to terminate. Calls `done` once it has exited, for whatever reason. */
   terminate(done: () => void): void {
     if (this.state === 'dead') {
       done();
@@ -173,7 +173,7 @@ export class SimNode {
     });
   }
 
-  /** Switches the machine off until the next start. Does nothing if it is already off. */
+  /** Powers the machine off until the next start. Does nothing if it is already off. */
   cutPower(): void {
     if (this.death === 'power off' && this.state === 'dead') return;
     this.host.powerLoss();
@@ -181,15 +181,15 @@ export class SimNode {
   }
 
   /**
-   * Handles an exit of the program after an error. The exit counts as a crash unless a disk fault explains the error. If a fault explains it but is
-   * already healed, the node is restarted here, because nothing else would restart it.
+   * Handles the program exiting with an error. The exit counts as a crash unless a disk fault explains it. If that fault has already been healed, the
+   * node is restarted here, because nothing else would restart it.
    */
   endedBy(error: Error): void {
     if (this.state === 'dead') return;
-    // This error code means that the program uses something that the simulator does not support. That is no fault of the system under test.
+    // This code means that the program used something the simulator does not support, which is not a bug in the system under test.
     if ((error as { readonly code?: unknown }).code === 'ERR_NOT_SIMULATED') this.#observers.refused(error);
-    // An ordinary program (`program`) may end with any status after SIGTERM. If the system defines the function `simulate` instead, an error is a
-    // crash even then.
+    // An ordinary program (`program`) may exit with any status after SIGTERM. For a system that defines `simulate` instead, an error counts as a
+    // crash even during shutdown.
     const wasAsked = this.#whenEnded.length > 0 && this.#program.system.program !== undefined;
     const explained = wasAsked || this.#diskExplains(error);
     this.end('exited with 1');

@@ -20,14 +20,14 @@ export interface BisectRequest {
   /** A commit with the failure. */
   readonly bad: string;
   readonly build: string;
-  /** The number of valid runs that make a commit good. Null to derive it from how often the failure occurs. */
+  /** The number of valid runs required to mark a commit as good. Null to derive it from the failure rate. */
   readonly times: number | null;
   readonly interrupt: Interrupt;
   readonly say: (line: string) => void;
 }
 
 export interface BisectResult {
-  /** The first commit with the failure. If some commits before it could not be tested, all commits that may be the first one are listed. */
+  /** The first commit with the failure. If commits just before it could not be tested, this lists every candidate. */
   readonly commits: readonly string[];
   /** The subject line of the first of these commits. */
   readonly subject: string;
@@ -37,13 +37,13 @@ const runsForRate = 20;
 const mostRuns = 500;
 
 /**
- * Finds the commit that caused a failure with `git bisect`, in a separate work tree. Each commit gets enough runs that a rare failure is
+ * Uses `git bisect` in a separate worktree to find the commit that introduced a failure. Each commit gets enough runs that even a rare failure is
  * unlikely to be missed. Commits that cannot be built or run are skipped.
  */
 export async function bisect(request: BisectRequest): Promise<BisectResult> {
   const root = await git(process.cwd(), 'rev-parse', '--show-toplevel');
   const tree = realpathSync(mkdtempSync(join(tmpdir(), 'raft-chaos-bisect-')));
-  // The names of the commits are resolved in the user's own work tree, because `HEAD` is a different commit in the temporary work tree.
+  // Resolve commit names in the user's worktree, because `HEAD` refers to a different commit in the temporary one.
   const commit = (name: string): Promise<string> => git(root, 'rev-parse', '--verify', `${name}^{commit}`);
   const [good, bad] = [await commit(request.good), await commit(request.bad)];
   await git(root, 'worktree', 'add', '--detach', '--force', tree, bad);
@@ -58,7 +58,7 @@ export async function bisect(request: BisectRequest): Promise<BisectResult> {
 interface Tried {
   readonly failed: number;
   readonly judged: number;
-  /** Why the commit could not be tested. Null if it was. */
+  /** Why the commit could not be tested, or null if it was tested. */
   readonly problem: string | null;
 }
 
@@ -101,7 +101,7 @@ class Bisection {
     }
   }
 
-  /** Builds a commit and makes up to `count` runs of the test. With `isRateWanted` all runs are made. Otherwise the first failure ends the test. */
+  /** Builds a commit and runs the test up to `count` times. Stops at the first failure unless `isRateWanted` is set. */
   async #try(commit: string, count: number, isRateWanted: boolean): Promise<Tried> {
     const { interrupt, say } = this.#request;
     await git(this.#tree, 'checkout', '--quiet', '--force', '--detach', commit);
@@ -127,8 +127,8 @@ class Bisection {
   async #runs(count: number, isRateWanted: boolean): Promise<Tried> {
     const words = this.#wordsOfRun();
     const firstSeed = Number(words[words.indexOf('--seed') + 1]);
-    // The number of runs in one process. All simulated runs are made in a single process. Docker runs are made one at a time, so that the first
-    // failure can end the test of a commit.
+    // The number of runs per process. Simulated runs all share one process. Docker runs execute one at a time, so that testing can stop at the first
+    // failure.
     const atOnce = words.includes('sim') ? count : 1;
     let [failed, judged] = [0, 0];
     for (let done = 0; done < count && !this.#request.interrupt.requested; done += atOnce) {
@@ -154,7 +154,7 @@ class Bisection {
     return { failed, judged, problem: null };
   }
 
-  /** The arguments of the original command. Paths inside the repository are changed to the temporary work tree. */
+  /** Returns the original command's arguments, with paths inside the repository rewritten to point into the temporary worktree. */
   #wordsOfRun(): readonly string[] {
     const words = wordsOfCommand(this.#request.command).slice(2);
     return words.map((word) =>
@@ -162,7 +162,7 @@ class Bisection {
     );
   }
 
-  /** The program that makes the runs. All commits use the current harness, unless the harness itself is being bisected. */
+  /** Picks the harness program. Every commit is tested with the current harness, unless the harness itself is being bisected. */
   #program(): { readonly program?: string } {
     const path = join(this.#tree, 'package.json');
     const own = existsSync(path) ? (JSON.parse(readFileSync(path, 'utf8')) as { name?: string }).name : undefined;
@@ -174,7 +174,7 @@ class Bisection {
   }
 }
 
-/** Runs git and returns its output. `git bisect` also exits with an error when it has found the commit. */
+/** Runs git and returns its output. `git bisect` may exit with a non-zero status even when it has found the commit. */
 async function git(directory: string, ...words: readonly string[]): Promise<string> {
   try {
     return (await promisify(execFile)('git', words, { cwd: directory })).stdout.trim();

@@ -7,9 +7,9 @@ import { runAsProcess } from './run-as-process.ts';
 export interface NightRuns {
   readonly plan: NightPlan;
   readonly nightFolder: string;
-  /** The time at which the last run must have ended, compared with `Date.now()`. */
+  /** The time by which the last run must finish, on the `Date.now()` clock. */
   readonly deadlineMs: number;
-  /** The number of Docker clusters that run at the same time. Null to adapt it to the machine. */
+  /** The number of Docker clusters to run concurrently. Null to adapt to the machine's load. */
   readonly parallel: number | null;
   readonly interrupt: Interrupt;
   readonly ended: (record: BatchRecord) => void;
@@ -18,14 +18,14 @@ export interface NightRuns {
 type Backend = PlannedTest['backend'];
 
 /**
- * Docker clusters and simulated runs take turns. Each turn lasts for the remaining time divided by this number. Shorter turns would waste time,
- * because part of the machine is idle for some seconds at each change.
+ * Docker runs and simulated runs alternate, and each turn lasts for the remaining time divided by this number. Shorter turns would waste time,
+ * because each switch leaves part of the machine idle for a few seconds.
  */
 const stretchesOfRest = 4;
 
 /**
- * Makes runs until time is up, nothing is left to do, or the night is interrupted. Docker clusters run in parallel. Simulated runs
- * already use all cores, so they are made separately. Both backends get half of the time.
+ * Executes runs until time is up, no work remains, or the night is interrupted. Docker clusters run in parallel. Simulations already use every core,
+ * so they run on their own. Each backend gets half of the time.
  */
 export async function makeRuns(night: NightRuns): Promise<void> {
   const usedMs = { docker: 0, sim: 0 };
@@ -45,7 +45,7 @@ export async function makeRuns(night: NightRuns): Promise<void> {
       return batch === null
         ? null
         : makeBatch(night, batch).then((record) => {
-            // An interrupted batch without a result is not recorded. It is repeated when the night is resumed.
+            // Do not record an interrupted batch that has no results. It is repeated when the night is resumed.
             if (night.interrupt.requested && record.valid + record.invalid === 0) return;
             night.plan.ended(record);
             longestMs[backend] = Math.max(longestMs[backend], record.seconds * 1000);
@@ -59,16 +59,16 @@ export async function makeRuns(night: NightRuns): Promise<void> {
 }
 
 /**
- * The expected duration of a batch, in milliseconds. A Docker cluster needs some seconds to start and stop. A batch of simulated runs takes no
- * longer.
+ * A batch's expected duration, in milliseconds. It allows extra time for a Docker cluster to start and stop. A simulated batch takes no longer than a
+ * Docker one.
  */
 export function expectedMs({ timeLimitMs }: PlannedTest): number {
   return timeLimitMs + 15_000;
 }
 
 /**
- * Runs up to `limit` tasks at the same time. `next` starts a task and returns its promise, or null if there are no more tasks. Resolves to the number
- * of tasks.
+ * Runs up to `limit` tasks concurrently. `next` starts a task and returns its promise, or returns null if there are no more. Resolves to the number
+ * of tasks started.
  */
 async function sideBySide(lane: { readonly limit: number }, next: () => Promise<void> | null): Promise<number> {
   const underWay = new Set<Promise<void>>();
@@ -83,7 +83,10 @@ async function sideBySide(lane: { readonly limit: number }, next: () => Promise<
   return begun;
 }
 
-/** Adapts the number of parallel clusters to the machine: one fewer after a run was disturbed, one more while there is room. */
+/**
+ * Adapts the number of parallel clusters to the machine's load. The limit drops by one when overload disturbs a run, and rises by one when there is
+ * spare capacity.
+ */
 class Capacity {
   limit: number;
   readonly #isFixed: boolean;
@@ -101,7 +104,7 @@ class Capacity {
   }
 }
 
-/** Makes the runs of a batch in a separate process, so that a crash does not end the night. */
+/** Executes a batch in a child process, so that a crash does not abort the night. */
 async function makeBatch(night: NightRuns, batch: Batch): Promise<BatchRecord> {
   const { test, place, firstSeed, runs } = batch;
   const startedAt = new Date();

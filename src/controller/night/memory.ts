@@ -9,26 +9,26 @@ import type { KnownFailure, Night, NightMark, PastNight } from './record.ts';
 import { remembered } from './triage.ts';
 
 /**
- * The name of the file with the results of earlier nights, which are needed for trends. It is stored beside the folders of the nights. Known failures
- * are stored in another file, which can be committed.
+ * The file that stores earlier nights' results for trend reporting. It sits next to the night folders. Known failures are stored in a separate file,
+ * which can be committed.
  */
 const historyFile = 'history.jsonl';
 
-/** Checks that the files for results and known failures can be written. This happens before a night begins, because a night takes several hours. */
+/** Checks that the results file and the known-failures file are writable. Called up front, because a night takes several hours. */
 export function checkMemory(nightsDirectory: string, ledger: string): void {
   makeDirectories(nightsDirectory, '--nights-dir');
   writing(join(nightsDirectory, historyFile), '--nights-dir', checkOutput);
   writing(ledger, '--ledger', checkOutput);
 }
 
-/** Reads the results of earlier nights, oldest first. Damaged lines are ignored. */
+/** Reads the results of earlier nights, oldest first. Corrupt lines are ignored. */
 export function readPast(nightsDirectory: string): readonly PastNight[] {
   const path = fileIn(nightsDirectory, historyFile);
   const lines = path === null ? [] : readFileSync(path, 'utf8').split('\n');
   return lines.map(parsed).filter((night): night is PastNight => isPastNight(night));
 }
 
-/** Adds a night to the stored results, or replaces it if it was judged again. */
+/** Adds a night to the stored results, replacing any existing entry if the night has been judged again. */
 export function remember(nightsDirectory: string, night: Night): void {
   const nights = [...readPast(nightsDirectory).filter(({ id }) => id !== night.id), remembered(night)];
   const lines = nights
@@ -43,8 +43,8 @@ export function nameOfTest({ fingerprint, command }: KnownFailure): string {
 }
 
 /**
- * Updates the list of known failures after a night, and returns those that count as fixed. Valid runs are only added when the night is
- * complete, so that they are not counted twice.
+ * Updates the known failures after a night, and returns those now considered fixed. Valid runs are counted only once the night is complete, to avoid
+ * counting them twice.
  */
 export function afterNight(
   known: readonly KnownFailure[],
@@ -54,7 +54,7 @@ export function afterNight(
   const mark: NightMark = { id: tonight.id, startedAt: tonight.startedAt, commit: tonight.commit };
   const fresh = groups.flatMap(({ fingerprint, runs, first, rate }): KnownFailure[] => {
     const before = known.find((failure) => failure.fingerprint === fingerprint);
-    // The known failure keeps its earlier rate if only its own test failed, because that test repeats a single run.
+    // Keep the earlier rate if only the known failure's own test failed, because that test just repeats a single run.
     const { test, cleanRunsNeeded } = before !== undefined && rate.test === nameOfTest(before) ? before : rate;
     return runs.slice(0, 1).map(({ command }) => ({
       ...{ fingerprint, command, first, last: mark, cleanRuns: 0, cleanRunsNeeded, test },
@@ -78,7 +78,7 @@ interface Ledger {
   readonly failures: readonly KnownFailure[];
 }
 
-/** Reads the known failures. Empty if there is no file. Throws a UsageError if the file is malformed. */
+/** Reads the known failures. Returns an empty list if the file does not exist. Throws a UsageError if it is malformed. */
 export function readLedger(path: string): readonly KnownFailure[] {
   if (!existsSync(path)) return [];
   const { failures } = (parsed(contentOf(path)) ?? {}) as Partial<Ledger>;
@@ -112,7 +112,7 @@ function parsed(text: string): unknown {
   }
 }
 
-/** Calls `write` to write a file. Turns an error into a message for the user, which names the option (`flag`) that selects another path. */
+/** Calls `write`, and converts any error to a user-facing one that suggests using `flag` to choose a different path. */
 function writing(path: string, flag: string, write: (path: string) => void): void {
   try {
     write(path);

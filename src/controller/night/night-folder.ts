@@ -12,9 +12,9 @@ import type { Night } from './record.ts';
 import type { NightFacts } from './triage.ts';
 
 export const nightFiles = {
-  /** The file with the options of the night. Together with the results of the batches, they are enough to resume the night or to judge it again. */
+  /** The file that holds the night's options. Together with the batch results, it is enough to resume the night or judge it again. */
   plan: 'plan.json',
-  /** The file with the results of all batches, one per line. */
+  /** The file that holds the batch results, one per line. */
   batches: 'batches.jsonl',
   night: 'night.json',
   page: 'index.html',
@@ -30,9 +30,7 @@ export interface StoredPlan extends Omit<NightFacts, 'endedAt' | 'wasStopped'> {
   readonly shard: Shard;
   readonly budgetMs: number;
   readonly tests: readonly PlannedTest[];
-  /**
-   * The options on the command line of this night. `--resume` compares them with the present options, to find out whether the same night is meant.
-   */
+  /** The night's command-line options. `--resume` compares them with the current options to check that they describe the same night. */
   readonly options: Readonly<Record<string, unknown>>;
   /** Whether the night was completed. Absent if it was interrupted or killed. */
   readonly isFinished?: true;
@@ -55,17 +53,17 @@ export function createNight(nightsDirectory: string, plan: StoredPlan): StoredNi
   return night;
 }
 
-/** Writes all batches again. This also removes an incomplete last line after a crash, before a night is resumed. */
+/** Rewrites the batch file. When a night is resumed after a crash, this also removes any incomplete last line. */
 export function writeBatches({ folder, batches }: StoredNight): void {
   writing(folder, () => replaceFile(join(folder, nightFiles.batches), batches.map(lineOf)));
 }
 
 /**
- * Locks a night, so that two processes do not make the same runs. Resolves to a function that unlocks the night. The lock also ends with this
- * process. Rejects with a UsageError `night-under-way` if another process has the lock.
+ * Locks a night so that two processes cannot execute the same runs. Resolves to a function that releases the lock. The lock is also released when
+ * this process exits. Rejects with a `night-under-way` UsageError if another process holds the lock.
  */
 export async function holdNight({ folder, plan }: Pick<StoredNight, 'folder' | 'plan'>): Promise<() => void> {
-  // The lock is a socket outside the night's folder. People copy and upload that folder, and a socket cannot be copied.
+  // The lock is a socket. It lives outside the night's folder, because people copy and upload that folder, and sockets cannot be copied.
   const directory = join(tmpdir(), `raft-chaos-night-${plan.id}`);
   try {
     mkdirSync(directory, { recursive: true });
@@ -111,7 +109,7 @@ export function lastOfEach(batches: readonly BatchRecord[]): readonly BatchRecor
   return [...new Map(batches.map((batch) => [JSON.stringify([batch.test, batch.place]), batch])).values()];
 }
 
-/** Reads the results of a night. Throws a UsageError if there are none. */
+/** Reads a night's results. Throws a UsageError if there are none. */
 export function readFindings(folder: string): Night {
   return storedIn<Night>(folder, nightFiles.night);
 }
@@ -124,7 +122,7 @@ function storedIn<T>(folder: string, name: string): T {
   });
 }
 
-/** The latest night if it was not completed. Otherwise null. */
+/** Returns the latest night if it is unfinished, or null otherwise. */
 export function unfinishedNight(nightsDirectory: string): StoredNight | null {
   if (!existsSync(nightsDirectory)) return null;
   const folders = readdirSync(nightsDirectory).map((name) => join(nightsDirectory, name));
@@ -133,7 +131,7 @@ export function unfinishedNight(nightsDirectory: string): StoredNight | null {
   return night?.plan.isFinished ? null : night;
 }
 
-/** The total time for which runs were active, without the pauses in between. */
+/** The total time during which at least one batch was running. */
 export function timeUsedMs(batches: readonly BatchRecord[]): number {
   const stretches = batches
     .map(({ startedAt, seconds }) => ({ startMs: Date.parse(startedAt), lengthMs: seconds * 1000 }))
@@ -146,7 +144,7 @@ export function timeUsedMs(batches: readonly BatchRecord[]): number {
   return usedMs;
 }
 
-/** Combines the parts of a night into one folder. Copies the runs, and returns all batches. */
+/** Merges a night's shards into one folder. Copies their runs and returns all their batches. */
 export function mergeNights(parts: readonly StoredNight[], folder: string): readonly BatchRecord[] {
   return parts.flatMap(({ folder: from, plan, batches }) => {
     const place = `${nightFiles.runs}/shard-${plan.shard.number}`;

@@ -3,7 +3,7 @@ import { recoveredAfterMs } from '../../checker/recovery.ts';
 import { type Anomaly, asSentence, firstOfEachKind, type Results, type Validity } from '../../checker/verdict.ts';
 import type { Disturbance, NightRun, NightTest, SuccessTally } from './record.ts';
 
-/** The results of one batch, which are one line in the night's file of batches. */
+/** One batch's results, stored as one line of the night's `batches.jsonl`. */
 export interface BatchRecord {
   readonly test: string;
   readonly place: number;
@@ -11,18 +11,18 @@ export interface BatchRecord {
   readonly seconds: number;
   readonly valid: number;
   readonly invalid: number;
-  /** The invalid runs, and all others that have a report. */
+  /** The invalid runs, plus any others that have a report. */
   readonly runs: readonly NightRun[];
   readonly disturbances: readonly Omit<Disturbance, 'tests'>[];
   readonly recoveryMs: readonly number[];
   readonly duringFaults: Readonly<Record<string, SuccessTally>>;
-  /** Whether the machine was too busy at some time, so that a run was disturbed. */
+  /** Whether machine overload disturbed any run. */
   readonly wasTooBusy: boolean;
-  /** Whether the batch was interrupted. Its runs are then repeated when the night is resumed. */
+  /** Whether the batch was interrupted. If so, its runs are repeated when the night is resumed. */
   readonly wasCutShort: boolean;
 }
 
-/** The last output of a process that ended without a result. */
+/** The last output of a process that exited without producing a result. */
 export interface LastWords {
   readonly lastWords: string;
 }
@@ -74,7 +74,7 @@ const nothing: Outcome = {
   wasCutShort: false,
 };
 
-/** Summarizes the output of a batch. Paths of runs become relative to `nightFolder`. */
+/** Summarizes a batch's output. Run paths are made relative to `nightFolder`. */
 export function testOutcome(
   document: RunDocument | SwarmDocument | LastWords,
   test: Pick<NightTest, 'name' | 'workload'>,
@@ -150,7 +150,7 @@ function disturbanceOf(document: RunDocument): Outcome['disturbances'][number] {
     return { code: error.code, sentence: asSentence(error.message), remedy: error.remedy ?? null, runs: 1 };
   }
   if (!isTooBusy(document)) return { code: 'not-judged', sentence: summary, remedy: null, runs: 1 };
-  // The duration is rounded up to seconds. The exact value is in the run's report.
+  // Round up to whole seconds. The exact value is in the run's report.
   const seconds = Math.ceil(Number(stats['machineTooBusyNs']) / 1e9);
   return {
     code: 'busy-machine',

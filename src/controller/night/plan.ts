@@ -3,43 +3,40 @@ import { seededRandom } from '../../base/random.ts';
 import type { BatchRecord } from './outcome.ts';
 import type { NightTest } from './record.ts';
 
-/** One combination of workload, faults and nodes, with the command line arguments for its runs. */
+/** One combination of workload, faults and nodes, with the command-line arguments for its runs. */
 export interface PlannedTest extends Omit<NightTest, 'counts' | 'recoveryMs' | 'duringFaults' | 'reports'> {
   /** The arguments after `raft-chaos run`, without a seed. */
   readonly words: readonly string[];
-  /** The duration of the load in one run. */
+  /** How long each run applies load. */
   readonly timeLimitMs: number;
-  /** For a known failure: the seed that caused it. Such a test has only one run. */
+  /** The seed that triggered a known failure, if this test replays one. Such a test has only one run. */
   readonly seed?: number;
 }
 
-/** Runs of one test that are made in one process. */
+/** A group of runs of the same test, executed in one process. */
 export interface Batch {
   readonly test: PlannedTest;
-  /** The number of the batch within its test, starting at 0. */
+  /** The batch's zero-based index within its test. */
   readonly place: number;
   readonly firstSeed: number;
   readonly runs: number;
 }
 
 export interface Shard {
-  /** The number of this part of the night, from 1 to `count`. */
+  /** This shard's number, from 1 to `count`. */
   readonly number: number;
   readonly count: number;
 }
 
-/** The number of simulated runs in a batch. One process makes them all, because starting a process and compiling its code takes some seconds. */
+/** The number of simulated runs per batch. They share one process, because starting a process and compiling its code takes several seconds. */
 const simulatedRunsOfBatch = 20;
-/** The number of runs that are needed to estimate how often a failure occurs, for example to distinguish 50 % from 20 %. */
+/** The number of runs needed to estimate a failure rate, for example to distinguish 50% from 20%. */
 const runsForRate = 20;
-/**
- * The maximum number of successive runs of a test that could not be judged, for example because the machine was too busy. After that, the test is not
- * tried again.
- */
+/** A test is abandoned after this many consecutive runs that could not be judged, for example because the machine was overloaded. */
 const mostDisturbedInRow = 3;
 
 interface Progress {
-  /** The numbers of the batches of this test that were started. */
+  /** The indexes of this test's batches that have been started. */
   readonly begun: Set<number>;
   judged: number;
   invalid: number;
@@ -47,8 +44,8 @@ interface Progress {
 }
 
 /**
- * Decides which runs a night makes next. The order depends on the night's seed and on earlier results, so a night can be resumed, and several
- * machines can share it.
+ * Decides which runs a night executes next. The order is determined by the night's seed and the results so far, so a night can be resumed or split
+ * across several machines.
  */
 export class NightPlan {
   readonly #tests: readonly PlannedTest[];
@@ -74,13 +71,14 @@ export class NightPlan {
   }
 
   /**
-   * Chooses the next batch and marks it as started. `fits` returns whether a test can finish in the remaining time. Null if there is nothing to do.
+   * Picks the next batch and marks it as started. Returns null if there is nothing to do. `fits` reports whether a test can finish in the remaining
+   * time.
    */
   next(backend: PlannedTest['backend'], fits: (test: PlannedTest) => boolean): Batch | null {
     const open = this.#order.filter(
       (test) => test.backend === backend && fits(test) && this.#placeOfNext(test) !== null,
     );
-    // Every second batch repeats a test with a new failure, to find out how often the failure occurs.
+    // Every other batch repeats a test that has a new failure, in order to estimate its failure rate.
     const failing = open.filter((test) => this.#needsRate(test));
     const candidates = failing.length > 0 && this.#picks++ % 2 === 1 ? failing : open;
     const [test] = candidates.toSorted((a, b) => this.#of(a).begun.size - this.#of(b).begun.size);
@@ -90,7 +88,7 @@ export class NightPlan {
     return batch;
   }
 
-  /** Records the results of a batch. The batch may have been made by this process or by an earlier one. */
+  /** Records a batch's results. The batch may have been executed by this process or by an earlier one. */
   ended({ test, place, valid, invalid }: BatchRecord): void {
     const progress = present(this.#progress.get(test), 'a night makes the runs of its own tests');
     progress.begun.add(place);
@@ -108,12 +106,12 @@ export class NightPlan {
     return test.seed === undefined && invalid > 0 && judged < runsForRate;
   }
 
-  /** The number of the test's next batch on this machine. Null if the test has had all its runs or cannot be run. */
+  /** Returns the index of the test's next batch on this machine, or null if the test has used up its runs or cannot be run. */
   #placeOfNext(test: PlannedTest): number | null {
     const { begun, disturbedInRow } = this.#of(test);
     if (disturbedInRow >= mostDisturbedInRow) return null;
     const { number, count } = this.#shard;
-    // The machines take the batches of a test in turn. The machine that takes the first batch differs from test to test.
+    // A test's batches are assigned to machines round-robin, starting with a different machine for each test.
     let place = (number - 1 - (this.#tests.indexOf(test) % count) + count) % count;
     while (begun.has(place)) place += count;
     const limit = test.seed === undefined ? this.#runsOfTest : 1;

@@ -1,31 +1,31 @@
 import type { Validity } from '../../checker/verdict.ts';
 
 /**
- * The results of a night, stored as `night.json`. The schema is `docs/night.schema.json`. The night's page, `junit.xml` and `summary.md`
- * are created from this and from the results of earlier nights.
+ * A night's results, stored as `night.json`. The schema is `docs/night.schema.json`. The night's page, `junit.xml` and `summary.md` are generated
+ * from this record and from earlier nights' results.
  */
 export interface Night {
   readonly format: 1;
   /** The name of the night's folder, which is its start time, such as `20261218T230000Z`. */
   readonly id: string;
-  /** The start of the night, in ISO 8601. */
+  /** When the night started, in ISO 8601 format. */
   readonly startedAt: string;
   readonly endedAt: string;
-  /** The verdict. It is false if any run was invalid, and unknown if some test has no judged run. */
+  /** The verdict: false if any run was invalid, and unknown if any test has no judged runs. */
   readonly valid: Validity;
-  /** The result in one or a few sentences. */
+  /** A short prose summary of the result. */
   readonly summary: string;
-  /** The commit of the repository in which the night ran. Null outside a repository. */
+  /** The repository commit that the night ran on. Null outside a repository. */
   readonly commit: string | null;
   readonly versions: Readonly<Record<string, string>>;
-  /** Descriptions of the machines, such as `2 cores, 24 GB`. Several if parts of a night were merged. */
+  /** Machine descriptions, such as `2 cores, 24 GB`. A night merged from shards may have several. */
   readonly machines: readonly string[];
-  /** The command that starts a night like this one. */
+  /** A command that starts an equivalent night. */
   readonly command: string;
   readonly tests: readonly NightTest[];
-  /** Planned tests without a run, because time was up or another part of the night has them. */
+  /** Planned tests that had no runs, either because time ran out or because they belong to another shard. */
   readonly untried: readonly string[];
-  /** Parts that were missing when the night was merged, such as `2/4`. */
+  /** Shards that were missing when the night was merged, such as `2/4`. */
   readonly missingParts: readonly string[];
   /** The failures, most frequent first. */
   readonly groups: readonly FailureGroup[];
@@ -33,15 +33,15 @@ export interface Night {
   readonly disturbances: readonly Disturbance[];
 }
 
-/** One combination of the night's tests. */
+/** One of a night's tests: a single combination of options. */
 export interface NightTest {
-  /** A unique name, such as `redis register, 3 nodes, partition,kill, docker`. */
+  /** A unique name, such as `redis register, 3 nodes, partition,kill`. */
   readonly name: string;
   readonly backend: 'docker' | 'sim';
   readonly system: string;
   /** The workload. Null if each run chooses one at random. */
   readonly workload: string | null;
-  /** The faults, in the format of `--nemesis`. Null if each run chooses them at random. */
+  /** The faults, in `--nemesis` format. Null if each run chooses them at random. */
   readonly nemesis: string | null;
   /** The number of nodes. Null if each run chooses it at random. */
   readonly nodes: number | null;
@@ -50,9 +50,9 @@ export interface NightTest {
   readonly counts: RunCounts;
   /** For each judged run, the time from the last fault until every node served clients again, in milliseconds. */
   readonly recoveryMs: readonly number[];
-  /** The operations that clients started during each kind of fault, and how many of them succeeded. */
+  /** For each kind of fault, how many operations clients started during it and how many of those succeeded. */
   readonly duringFaults: Readonly<Record<string, SuccessTally>>;
-  /** The reports of the test's runs. Those that are not valid come first. */
+  /** Links to the reports for this test's runs, with non-valid runs first. */
   readonly reports: readonly ReportLink[];
 }
 
@@ -71,21 +71,21 @@ export interface SuccessTally {
 export interface ReportLink {
   readonly seed: number;
   readonly valid: Validity;
-  /** The path relative to the night's folder, with `/`, such as `runs/redis-register-partition/20261218T230102.123Z/report.html`. */
+  /** The slash-separated path relative to the night's folder, such as `runs/redis-register-partition/20261218T230102.123Z/report.html`. */
   readonly path: string;
 }
 
 /** Runs with the same failure. */
 export interface FailureGroup {
-  /** Identifies the failure across nights: the system, the workload, and the planted bug or kind of anomaly. */
+  /** Identifies the failure across nights. Consists of the system, the workload, and the planted bug or anomaly kind. */
   readonly fingerprint: string;
   readonly system: string;
   readonly workload: string;
   /** The planted bug. Null if there is none. */
   readonly bug: string | null;
-  /** The kind of anomaly that is most specific to the cause, such as `lost`. */
+  /** The anomaly kind that points most directly at the cause, such as `lost`. */
   readonly kind: string;
-  /** All kinds of anomalies in these runs. */
+  /** Every anomaly kind seen in these runs. */
   readonly kinds: readonly string[];
   /** A description of the failure, taken from one of the runs. */
   readonly sentence: string;
@@ -94,24 +94,24 @@ export interface FailureGroup {
   readonly tests: readonly string[];
   /** The first night with this failure. */
   readonly first: NightMark;
-  /** The last night before the first failure. Null if none is known. */
+  /** The last night before the failure first appeared. Null if unknown. */
   readonly lastWithout: NightMark | null;
   /** Up to ten of the runs that failed. */
   readonly runs: readonly NightRun[];
 }
 
-/** The frequency of a failure in the test that has it most often. */
+/** A failure's rate in the test where it occurs most often. */
 export interface FailureRate {
   /** The name of the test with the highest rate. */
   readonly test: string;
   readonly failed: number;
   /** The number of judged runs. */
   readonly runs: number;
-  /** The 95 % confidence interval of the rate, from 0 to 1. */
+  /** The 95% confidence interval for the rate, with bounds between 0 and 1. */
   readonly interval: readonly [low: number, high: number];
   /**
-   * The number of valid runs in a row after which the failure counts as fixed. If the failure still existed, the probability of so many valid runs
-   * would be at most 1 %.
+   * The number of consecutive valid runs after which the failure is considered fixed. If it were still present, the probability of that many valid
+   * runs would be at most 1%.
    */
   readonly cleanRunsNeeded: number;
 }
@@ -134,13 +134,13 @@ export interface NightRun {
   readonly anomalies: readonly { readonly kind: string; readonly sentence: string }[];
   /** The command that repeats the run. */
   readonly command: string;
-  /** The path of the run's folder relative to the night's folder, with `/`. Null if it was not kept. */
+  /** The slash-separated path to the run's folder, relative to the night's folder. Null if the folder was not kept. */
   readonly folder: string | null;
 }
 
 /** A reason why runs could not be judged. */
 export interface Disturbance {
-  /** `busy-machine`, `not-judged`, or the code of the harness's error, such as `ENOSPC` or `no-image`. */
+  /** `busy-machine`, `not-judged`, or a harness error code such as `ENOSPC` or `no-image`. */
   readonly code: string;
   readonly sentence: string;
   readonly remedy: string | null;
@@ -148,7 +148,7 @@ export interface Disturbance {
   readonly tests: readonly string[];
 }
 
-/** The part of a night's results that is kept for trends. One line of `nights/history.jsonl`. */
+/** The subset of a night's results that is kept for trend reporting. Stored as one line of `nights/history.jsonl`. */
 export interface PastNight extends NightMark {
   readonly valid: Validity;
   readonly counts: RunCounts;
@@ -158,7 +158,7 @@ export interface PastNight extends NightMark {
   readonly duringFaults: Readonly<Record<string, SuccessTally>>;
 }
 
-/** A failure that later nights test first. One entry of `raft-chaos.failures.json`. */
+/** A failure that later nights retest first. Stored as one entry in `raft-chaos.failures.json`. */
 export interface KnownFailure {
   readonly fingerprint: string;
   /** The command that repeats the failed run. */
@@ -167,8 +167,8 @@ export interface KnownFailure {
   readonly last: NightMark;
   /** The number of valid runs of the same test since the last failure. */
   readonly cleanRuns: number;
-  /** The number of valid runs after which the failure counts as fixed. */
+  /** The number of valid runs after which the failure is considered fixed. */
   readonly cleanRunsNeeded: number;
-  /** The test that has the failure most often. */
+  /** The test in which the failure occurs most often. */
   readonly test: string;
 }

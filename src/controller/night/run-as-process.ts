@@ -5,7 +5,7 @@ import type { LastWords, RunDocument, SwarmDocument } from './outcome.ts';
 
 export interface ProcessOptions {
   readonly interrupt: Interrupt;
-  /** The main file of the program to run. By default the main file of the present process. */
+  /** The entry point of the program to run. Defaults to this package's CLI. */
   readonly program?: string;
   readonly directory?: string;
   /** The time after which the runs are asked to stop, in milliseconds. */
@@ -14,18 +14,17 @@ export interface ProcessOptions {
 
 const mostLastWords = 500;
 
-/** Runs `raft-chaos run` in a separate process, so that a crash does not affect this one. `words` are the arguments after `run`. */
+/** Runs `raft-chaos run` in a child process, so that a crash does not affect this one. `words` are the arguments after `run`. */
 export async function runAsProcess(
   words: readonly string[],
   { interrupt, program = ownProgram, directory, limitMs }: ProcessOptions,
 ): Promise<RunDocument | SwarmDocument | LastWords> {
   const child = spawn(process.execPath, [program, 'run', ...words, '--json'], {
-    // The child has its own process group, so that Ctrl-C only reaches this process, which then passes it on.
+    // Give the child its own process group, so that Ctrl-C reaches only this process, which then forwards it.
     detached: true,
-    // The `ipc` channel closes when this process dies, and the child then stops too.
+    // The `ipc` channel closes when this process dies, which makes the child exit too.
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-    // The child reads no configuration file, because its arguments are complete. It does not shrink failed runs, because the time is needed for other
-    // runs.
+    // The child needs no configuration file, because its arguments are complete. Shrinking is disabled to leave time for other runs.
     env: { ...process.env, RAFT_CHAOS_CONFIG: 'none', RAFT_CHAOS_SHRINK: '0' },
     ...(directory === undefined ? {} : { cwd: directory }),
   });

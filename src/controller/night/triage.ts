@@ -24,15 +24,15 @@ export interface NightFacts
     Night,
     'id' | 'startedAt' | 'endedAt' | 'commit' | 'versions' | 'machines' | 'command' | 'missingParts'
   > {
-  /** Whether the night, or a part of it, was interrupted or killed. */
+  /** Whether the night or any of its parts was interrupted or killed. */
   readonly wasStopped: boolean;
 }
 
 const mostExamples = 10;
 
 /**
- * Summarizes the results of a night and groups its failures. The result only depends on the arguments, so that merged parts give the same
- * as a single machine. `past` lists earlier nights, oldest first.
+ * Summarizes a night's results and groups its failures. The result depends only on the arguments, so merging the parts from several machines gives
+ * the same result as running on one. `past` lists earlier nights, oldest first.
  */
 export function triage(
   facts: NightFacts,
@@ -49,7 +49,7 @@ export function triage(
     )
     .filter(({ counts }) => counts.valid + counts.invalid + counts.disturbed > 0);
   const failures = batches.flatMap(({ runs }) => runs).filter(({ valid }) => valid === false);
-  // The names of the tests that repeat known failures. They reuse the seed that failed, so they do not show how often the failure occurs.
+  // The names of the tests that rerun known failures. These tests reuse the failing seed, so they say nothing about the failure rate.
   const repeated = new Set(planned.filter(({ seed }) => seed !== undefined).map(({ name }) => name));
   const groups = grouped(failures, planned)
     .map((runs) => groupOf(runs, tests, repeated, facts, past))
@@ -94,12 +94,12 @@ function testOfNight(test: PlannedTest, batches: readonly BatchRecord[]): NightT
   };
 }
 
-/** The kinds of anomalies that many different bugs cause. They only identify a failure if there are no other anomalies. */
+/** Anomaly kinds that are symptoms of many different bugs. They identify a failure only if the run has no other anomalies. */
 const consequences: ReadonlySet<string> = new Set(['no-progress', 'no-recovery']);
 
 /**
- * Groups failed runs that probably have the same cause. With a planted bug, that bug is the cause. Otherwise runs with the same system and workload
- * belong together if they share a kind of anomaly, directly or through other runs.
+ * Groups failed runs by probable cause. If a run has a planted bug, that bug is the cause. Other runs are grouped if they have the same system and
+ * workload and share an anomaly kind, directly or transitively.
  */
 function grouped(failures: readonly NightRun[], planned: readonly PlannedTest[]): readonly (readonly NightRun[])[] {
   const groups: {
@@ -124,7 +124,9 @@ function grouped(failures: readonly NightRun[], planned: readonly PlannedTest[])
   return groups.map(({ runs }) => runs);
 }
 
-/** The kinds of anomalies that identify the cause. If a rule of Raft was broken, everything else is a consequence of it. */
+/**
+ * The anomaly kinds that identify why a run failed. If a Raft rule was violated, all other anomalies are treated as consequences of that violation.
+ */
 function causesIn({ anomalies }: NightRun): readonly string[] {
   const kinds = anomalies.map(({ kind }) => kind);
   const rule = kinds.find(isProtocolRule);
@@ -147,7 +149,8 @@ function groupOf(
   const causes = new Set(runs.flatMap(causesIn));
   const kinds = kindsByFrequency(runs, causes);
   const about = `${system} ${workload}: `;
-  // A failure may cause different anomalies on different nights. So it gets the fingerprint of an earlier failure if they have a cause in common.
+  // The same failure may produce different anomalies on different nights, so it inherits the fingerprint of an earlier failure that shares a cause
+  // with it.
   const candidates = (bug === null ? kinds.filter((kind) => causes.has(kind)) : [bug]).map((name) => about + name);
   const known = past.flatMap(({ groups }) => groups).findLast(({ fingerprint }) => candidates.includes(fingerprint));
   const fingerprint = known?.fingerprint ?? candidates[0] ?? about;
@@ -167,7 +170,7 @@ function groupOf(
   };
 }
 
-/** All kinds of anomalies in the runs. Causes come first, the most frequent at the top. */
+/** All anomaly kinds in the runs, with causes first, then by descending frequency. */
 function kindsByFrequency(runs: readonly NightRun[], causes: ReadonlySet<string>): readonly string[] {
   const counts = new Map<string, number>();
   for (const { kind } of runs.flatMap(({ anomalies }) => anomalies)) counts.set(kind, (counts.get(kind) ?? 0) + 1);
@@ -190,8 +193,8 @@ function highestRate(runs: readonly NightRun[], tests: readonly NightTest[]): Fa
 }
 
 /**
- * The number of valid runs in a row after which a failure counts as fixed. If the failure still existed, the probability of so many valid runs would
- * be at most 1 %. `low` is the lower limit of the failure's rate.
+ * The number of consecutive valid runs required to consider a failure fixed. If the failure were still present, such a streak would have a
+ * probability of at most 1%. `low` is the lower bound on the failure rate.
  */
 export function cleanRunsNeeded([low]: readonly [low: number, high: number]): number {
   return Math.ceil(Math.log(0.01) / Math.log(1 - low));
@@ -232,7 +235,7 @@ function summaryOf(
   return `${counted(groups.length, 'failure')}: ${enumeration(failures)}.`;
 }
 
-/** Names everything that was planned but not done, so that the night does not look complete. */
+/** Lists everything that was planned but not done, so that an incomplete night is not mistaken for a complete one. */
 function gaps(untried: readonly string[], { missingParts, wasStopped }: NightFacts): readonly string[] {
   const isOne = missingParts.length === 1;
   return [
@@ -243,7 +246,7 @@ function gaps(untried: readonly string[], { missingParts, wasStopped }: NightFac
   ];
 }
 
-/** The part of a night's results that later nights use. */
+/** Extracts the results that later nights need from this night. */
 export function remembered({ id, startedAt, commit, valid, tests, groups }: Night): PastNight {
   const recoveryMs = tests.flatMap((test) => test.recoveryMs).toSorted((a, b) => a - b);
   const [median, longest] = [quantile(recoveryMs, 0.5), recoveryMs.at(-1)];

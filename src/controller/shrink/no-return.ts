@@ -9,18 +9,18 @@ import { type ScriptedRun, withChange, withOtherNames } from './smaller.ts';
 import type { Trial, TrialTask } from './trial.ts';
 
 /**
- * The point of no return of a run: the time after which the failure can hardly be avoided. Nearly all continuations from there fail, whatever delays,
- * elections, operations or faults follow.
+ * A run's point of no return: the time after which the failure is all but inevitable. Nearly all continuations from that point fail, regardless of
+ * later delays, elections, operations or faults.
  */
 export interface NoReturn {
   readonly after: Continuations;
-  /** The results of continuations that begin one millisecond before the point of no return. Null if that point is the start of the run. */
+  /** Results for continuations that branch off one millisecond before the point of no return. Null if that point is the start of the run. */
   readonly before: Continuations | null;
 }
 
 /**
- * The results of several continuations of a run. Each one is identical to the run until `fromMs`, in milliseconds since its start, and differs
- * afterwards.
+ * The results of several continuations of a run. Each continuation matches the original run up to `fromMs` (milliseconds since the run started) and
+ * then diverges.
  */
 export interface Continuations {
   readonly fromMs: number;
@@ -32,31 +32,30 @@ interface NoReturnRequest {
   readonly run: ScriptedRun;
   /** The end of the history, in milliseconds since the start of the run. */
   readonly endMs: number;
-  /** The failure that counts, as `failureName` returns it. */
+  /** The failure to look for, as returned by `failureName`. */
   readonly failure: string;
   readonly modules: UserModules;
   readonly isOver: () => boolean;
-  /** The number of threads. By default one for each processor. */
+  /** The number of threads. Defaults to one per CPU. */
   readonly threads?: number;
 }
 
-/** The number of continuations that are tried from each time in the run. Four are tried first, and eight if four do not decide. */
+/** The number of continuations to try from each point in the run: four at first, and eight if the first four are inconclusive. */
 const [fewContinuations, enoughContinuations] = [4, 8];
 /**
- * The maximum number of continuations that may avoid the failure after the point of no return. If more of them avoid it, the point is later in the
- * run.
+ * The maximum number of continuations from the point of no return that may avoid the failure. If more avoid it, the point of no return must be later.
  */
 const mostEscapes = 2;
-/** The number of continuations for the final result. So many are tried from the point of no return, and as many from just before it. */
+/** The sample size for the final result. This many continuations are tried from the point of no return, and the same number from just before it. */
 const allContinuations = 20;
 
-/** A time in the run, and whether each continuation from this time failed. The value is null for a continuation that was not possible. */
+/** A point in the run, and whether each continuation from that point failed. The outcome is null if the continuation could not be run. */
 interface Moment {
   readonly atMs: number;
   readonly outcomes: (boolean | null)[];
 }
 
-/** Searches by bisection. Null if `isOver` ended the search, or if too few continuations were possible. */
+/** Finds the point of no return by binary search. Returns null if `isOver` stopped the search or too few continuations could be run. */
 export async function findNoReturn(request: NoReturnRequest): Promise<NoReturn | null> {
   const { run, endMs, isOver } = request;
   const threads = new SimulationThreads<TrialTask, Trial>(new URL('./trial.js', import.meta.url), request.threads);
@@ -97,7 +96,7 @@ async function isFailing(
   const renewal = { atMs, future };
   const options = continuation(run, renewal);
   const trial = threads.run({ options, failure, modules, renewal }, options.timeLimitMs);
-  // The result is null if the continuation is impossible, for example because a fault cannot happen on the nodes that were chosen at random.
+  // The result is null if the continuation cannot be run, for example because a fault cannot be applied to the randomly chosen nodes.
   return trial.then(
     ({ isFailing }) => isFailing,
     () => null,
@@ -109,19 +108,19 @@ function counted({ atMs, outcomes }: Moment): Continuations {
   return { fromMs: atMs, count: made.length, failed: made.filter((hasFailed) => hasFailed).length };
 }
 
-/** The time that is added to a continuation, in election time-outs. A failure needs this time to become visible. */
+/** Extra time given to a continuation so that a failure can surface, in election timeouts. */
 const moreElectionTimeouts = 5;
-/** The number of operations per second in a continuation. This rate is enough to notice every failure that clients can see. */
+/** The number of operations per second in a continuation. This is enough to detect any client-visible failure. */
 const ratePerSecond = 50;
-/** The number of clients per node in a continuation. There are several, because a client that asks a node without a quorum may be blocked. */
+/** The number of clients per node in a continuation. Several are needed, because a client may block on a node that has no quorum. */
 const clientsPerNode = 5;
 
 /**
- * Creates a run that is identical to `run` until the time `atMs`. Afterwards, clients use all nodes, and the remaining faults happen at other times
- * on other nodes. The simulation must get the same `Renewal`, so that delays and elections change as well.
+ * Creates a run that matches `run` up to `atMs` and then diverges: clients use all nodes, and the remaining faults get new random times and targets.
+ * Pass the same `Renewal` to the simulation so that delays and elections change too.
  */
 export function continuation(run: ScriptedRun, { atMs, future }: Renewal): ScriptedRun {
-  // A continuation cannot differ if it begins after the time limit, because the load and all faults have ended by then.
+  // A continuation that starts after the time limit cannot diverge, because the load and all faults have already ended.
   if (atMs >= run.timeLimitMs) return run;
   const { faults, operations } = run.script;
   const random = seekableRandom(run.seed).fork(`future ${future}`);
@@ -137,7 +136,7 @@ export function continuation(run: ScriptedRun, { atMs, future }: Renewal): Scrip
   const changed = withChange(run, {
     faults: faults
       .map((fault) => (fault.startNs < fromNs ? fault : laterFault(fault)))
-      // Faults that lasted until the end of the run also last until its new end.
+      // Extend faults that lasted until the end of the original run to the new time limit.
       .map((fault) => (fault.stopNs < endNs ? fault : { ...fault, stopNs: timeLimitMs * 1e6 })),
     operations: [
       ...operations.filter(({ atNs }) => atNs < fromNs),

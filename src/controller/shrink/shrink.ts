@@ -22,18 +22,18 @@ import type { Size, Trial, TrialTask } from './trial.ts';
 
 export interface ShrinkRequest {
   readonly run: ScriptedRun;
-  /** The same run without those calls for which the workload had no operation. It may behave differently from the original run. */
+  /** The same run, minus the calls for which the workload returned no operation. It may behave differently from the original. */
   readonly withoutEmptyCalls: ScriptedRun;
   /** The time at which the failure became visible, in milliseconds since the start of the run. */
   readonly seenMs: number;
-  /** The failure that smaller runs must have as well, as `failureName` returns it. */
+  /** The failure that smaller runs must reproduce, as returned by `failureName`. */
   readonly failure: string;
   readonly modules: UserModules;
-  /** Whether the nodes are ordinary Node.js programs, whose simulation needs much more processor time. */
+  /** Whether the nodes are ordinary Node.js programs, which take much more CPU time to simulate. */
   readonly hasPrograms: boolean;
   readonly isOver: () => boolean;
   readonly progress: (now: ShrinkProgress) => void;
-  /** The number of threads. By default one for each processor. */
+  /** The number of threads. Defaults to one per CPU. */
   readonly threads?: number;
 }
 
@@ -43,17 +43,17 @@ export interface ShrinkProgress {
 }
 
 export interface Shrunk {
-  /** The smallest run found. Null if the failure never occurred again. */
+  /** The smallest failing run found, or null if the failure was never reproduced. */
   readonly smallest: Found | null;
   readonly tried: number;
-  /** Whether the search was completed, so that no smaller run was left to try. */
+  /** Whether the search ran to completion, leaving no smaller run to try. */
   readonly isMinimal: boolean;
 }
 
 /**
- * Searches for a small run with the same failure. It removes faults, operations, nodes, clients and time, as long as the failure remains
- * (delta debugging: Zeller and Hildebrandt, 2002). Unless `isOver` ends the search, the result does not depend on the number or speed of
- * the threads.
+ * Searches for a small run with the same failure, using delta debugging (Zeller and Hildebrandt, 2002). Removes faults, operations, nodes, clients
+ * and time for as long as the failure still reproduces. Unless `isOver` stops the search, the result does not depend on the number or speed of the
+ * threads.
  */
 export async function shrink(request: ShrinkRequest): Promise<Shrunk> {
   const search = new Search(request);
@@ -76,18 +76,18 @@ function isFailing(trial: Trial | null): trial is Failing {
 }
 
 /**
- * The maximum costs of one reduction step, in the unit of `simulationCost`. The first value is used until nothing smaller is found, and then the next
- * one. A step may need several runs with different seeds, because a smaller run may miss the failure by chance.
+ * Successive cost budgets for one reduction step, in `simulationCost` units. The search moves to the next budget when the current one yields nothing
+ * smaller. A step may need several runs with different seeds, because a smaller run can miss the failure by chance.
  */
 const effortsPerStep = [100, 500, 2500];
 /**
- * The maximum costs of the rounds in which a first smaller run is searched, in the unit of `simulationCost`. The first value is low, so that runs of
- * all sizes are tried soon.
+ * Cost budgets for each round of the initial search for a smaller run, in `simulationCost` units. The first budget is low so that runs of all sizes
+ * are tried early.
  */
 const effortsAtFirst = [40, 120, 360, 1080];
-/** The cost below which a run is small enough to start the reductions, in the unit of `simulationCost`. */
+/** The cost below which a run is small enough for the reductions to start, in `simulationCost` units. */
 const smallCost = 10;
-/** The cost of simulating ordinary Node.js programs, compared with that of nodes that are written for simulations. */
+/** The cost of simulating ordinary Node.js programs, relative to nodes written for the simulator. */
 const costOfPrograms = 10;
 const fewestSeeds = 3;
 const mostSeeds = 200;
@@ -106,13 +106,13 @@ class Search {
   readonly #request: ShrinkRequest;
   readonly #threads: SimulationThreads<TrialTask, Trial>;
   #found: Found | null = null;
-  /** The smaller runs that the current reduction has found, in order. */
+  /** The smaller runs found by the current reduction, in order of discovery. */
   readonly #adopted: Found[] = [];
   #isHasty = false;
   #tried = 0;
-  /** The maximum cost of the next reduction step, in the unit of `simulationCost`. */
+  /** The cost budget for the next reduction step, in `simulationCost` units. */
   #effort = 0;
-  /** The runs that did not have the failure, identified by hash and seed. They are not tried again. */
+  /** Runs that did not reproduce the failure, keyed by hash and seed. They are not retried. */
   readonly #notFailing = new Set<string>();
 
   constructor(request: ShrinkRequest) {
@@ -149,8 +149,9 @@ class Search {
   ];
 
   /**
-   * Applies a reduction and confirms its result. To save time, the trials may use a short recovery timeout. The smaller run is then repeated with the
-   * full timeout. If its cluster recovers after all, the search returns to the last confirmed run and repeats the reduction with the full timeout.
+   * Applies a reduction and confirms the result. To save time, trials may use a short recovery timeout, in which case the smaller run is repeated
+   * with the full timeout. If the cluster recovers after all, the search backtracks to the last confirmed run and redoes the reduction with the full
+   * timeout.
    */
   async #reduceAndConfirm(reduce: () => Promise<void>): Promise<void> {
     const before = this.#found;
@@ -171,9 +172,9 @@ class Search {
   }
 
   /**
-   * Finds a first run to reduce. It first tries the whole run with simpler endings. Then it tries the last seconds of the run with fewer operations,
-   * because such runs are cheap enough to try many times. If the failure does not occur again, small and large runs alternate, with more seeds in
-   * each round.
+   * Finds a starting point for the reductions. First tries the whole run with simpler endings. Next tries just the last few seconds with fewer
+   * operations, because such runs are cheap enough to repeat many times. If the failure does not reproduce, alternates between small and large runs,
+   * using more seeds in each round.
    */
   async #begin(): Promise<void> {
     const { run, withoutEmptyCalls, seenMs } = this.#request;
@@ -184,8 +185,8 @@ class Search {
     const cutOff = isSeenEarly ? endingWith({ kind: 'cut-off' }) : [];
     const ended = cutOff.map((each) => runUpTo(each, seenMs));
     const healed = [...endingWith({ kind: 'recovery' }), ...endingWith({ kind: 'reads', only: null }), ...runs];
-    // All ways to end the run are tried, because the kind of an anomaly may depend on later operations. For example, a write only counts as lost if
-    // no later read returns it.
+    // Try every ending, because an anomaly's kind may depend on later operations. For example, a write counts as lost only if no later read returns
+    // it.
     const isSame = (await this.#adopt(ended, 0)) || (await this.#adopt(cutOff, 0)) || (await this.#adopt(healed, 0));
     const whole = isSame ? this.#smaller((found) => [found]) : isSeenEarly ? ended : healed;
     const mostCost = (): number =>
@@ -194,7 +195,7 @@ class Search {
       for (const share of [1 / 64, 1 / 16, 1 / 4, 1]) {
         for (const durationMs of [2000, 6000, Number.POSITIVE_INFINITY]) {
           const tries = whole.map((each) => thinned(lastOf(each, durationMs), share));
-          // Runs without any fault are tried later, because hardly any failure needs no fault.
+          // Leave fault-free runs for later, because almost every failure requires a fault.
           const affordable = tries.filter(
             (each) => simulationCost(each) <= mostCost() && (hasFaults(each) || !hasFaults(run)),
           );
@@ -209,7 +210,7 @@ class Search {
     await this.#reduceList(
       (run) => run.script.faults,
       (run, faults) => withChange(run, { faults }),
-      // The removal of faults gets four times the effort, because it helps the reader more than the removal of operations.
+      // Spend four times the effort on faults, because removing a fault simplifies the run more than removing an operation does.
       4 * this.#effort,
     );
   }
@@ -225,7 +226,7 @@ class Search {
     );
   }
 
-  /** Removes a large share of the operations evenly. Most failures need some load, but not particular operations. */
+  /** Removes a large fraction of the operations, evenly across the run. Most failures need some load but do not depend on specific operations. */
   async #thinOperations(): Promise<void> {
     for (;;) {
       const tries = this.#smaller((run) => [0, 1 / 16, 1 / 8, 1 / 4, 1 / 2].map((share) => thinned(run, share)));
@@ -234,8 +235,8 @@ class Search {
   }
 
   /**
-   * Replaces special settings by simple ones, if the run still fails: the usual application, short messages, default limits and no snapshots. More
-   * frequent snapshots are also tried, because rare ones need many operations.
+   * Switches to simpler settings as long as the run still fails: the default application, short messages, default limits and no snapshots. Also tries
+   * more frequent snapshots, because infrequent ones take many operations to trigger.
    */
   async #simplifySettings(): Promise<void> {
     const plain = { application: 'memory', paddingBytes: 0, limits: {} } as const;
@@ -278,7 +279,7 @@ class Search {
     );
   }
 
-  /** Removes idle periods completely or partly. Some idle time must remain, for example for an election. */
+  /** Removes or shortens idle periods. Some idle time must remain, for example to allow for an election. */
   async #reduceTime(): Promise<void> {
     const tries = (): readonly ScriptedRun[] =>
       this.#smaller((run) => {
@@ -302,14 +303,14 @@ class Search {
     );
   }
 
-  /** Ends a run as soon as its failure is visible, if the shorter run still fails. */
+  /** Truncates a run at the point where its failure becomes visible, provided the shorter run still fails. */
   async #upToFailure(run: ScriptedRun, { seenMs, size }: Failing): Promise<Found> {
     const ended = runUpTo(run, seenMs);
     const trial = ended === run ? null : await this.#try(ended);
     return isFailing(trial) ? { run: ended, size: trial.size } : { run, size };
   }
 
-  /** Removes parts of a list, first large ones and then smaller ones. */
+  /** Removes chunks of a list, starting with large chunks and moving on to smaller ones. */
   async #reduceList<T>(
     listOf: (run: ScriptedRun) => readonly T[],
     withList: (run: ScriptedRun, list: readonly T[]) => ScriptedRun,
@@ -334,7 +335,7 @@ class Search {
     return this.#found === null ? [] : of(this.#found.run);
   }
 
-  /** Continues with the first of these runs that has the same failure. Resolves to false if none has. */
+  /** Adopts the first of `runs` that reproduces the failure. Resolves to false if none does. */
   async #adopt(runs: readonly ScriptedRun[], effort = this.#effort, round = 0): Promise<boolean> {
     const unit = this.#request.hasPrograms ? costOfPrograms : 1;
     const cost = unit * runs.reduce((sum, run) => sum + simulationCost(run), 0);
@@ -351,7 +352,7 @@ class Search {
     return true;
   }
 
-  /** Tries the runs in order, and returns the first with the failure. The result is the same with any number of threads. */
+  /** Tries the runs in order and returns the first that reproduces the failure. The result does not depend on the number of threads. */
   async #firstFailing(
     tries: readonly { readonly run: ScriptedRun; readonly seed: number }[],
   ): Promise<{ readonly run: ScriptedRun; readonly trial: Failing } | null> {
@@ -374,7 +375,7 @@ class Search {
     return failing.find((found) => found !== undefined) ?? null;
   }
 
-  /** Makes one run. Null if it is impossible, for example because a fault needs more nodes. */
+  /** Executes one run. Returns null if the run cannot be executed, for example because a fault needs more nodes. */
   async #try(run: ScriptedRun): Promise<Trial | null> {
     const { failure, modules } = this.#request;
     this.#tried++;
@@ -388,7 +389,7 @@ class Search {
   }
 }
 
-/** Identifies a run by a hash of its options and script. The hash does not depend on the run's seed. */
+/** Hashes a run's options and script, ignoring the seed. */
 function hashOf(run: ScriptedRun): string {
   return createHash('sha256')
     .update(JSON.stringify({ ...run, seed: 0 }))

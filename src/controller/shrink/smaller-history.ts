@@ -4,21 +4,21 @@ import { isProtocolRule } from '../../checker/protocol.ts';
 import type { Anomaly, Results } from '../../checker/verdict.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
 
-/** A part of a history that still has one of its anomalies. */
+/** A subset of a history that still exhibits one of the original anomalies. */
 export interface SmallerHistory {
   readonly operations: readonly Operation[];
   readonly results: Results;
-  /** The number of client operations that remain. */
+  /** The number of remaining client operations. */
   readonly count: number;
 }
 
 type Judge = (history: readonly Operation[]) => Results;
 
 /**
- * Removes operations from a recorded history as long as the first anomaly remains, with the same reason and the same operations, and no
- * new anomaly appears. Null if the history has no anomaly. `isOver` says when to stop.
+ * Shrinks a recorded history by removing operations. A removal is accepted only if it introduces no new anomaly and preserves the first anomaly,
+ * including its reason and operations. Returns null if the history has no anomalies. Stops early once `isOver` returns true.
  *
- * Between two trials the process handles signals, so that it can be interrupted.
+ * Yields to the event loop between trials, so a signal can interrupt the process.
  */
 export async function smallerHistory(
   history: readonly Operation[],
@@ -26,7 +26,7 @@ export async function smallerHistory(
   isOver: () => boolean,
 ): Promise<SmallerHistory | null> {
   const results = judge(history);
-  // An anomaly that clients can see is preferred. A broken rule of Raft would remain even without any client operation.
+  // Prefer a client-visible anomaly. A Raft rule violation would remain even with every client operation removed.
   const failure = results.anomalies.find(({ kind }) => !isProtocolRule(kind)) ?? results.anomalies[0];
   if (failure === undefined) return null;
   const pairs = clientPairs(history).map(({ invocation, completion }) => [invocation.index, completion?.index ?? -1]);
@@ -38,7 +38,7 @@ export async function smallerHistory(
   const adopt = (kept: readonly number[][]): boolean => {
     if (kept.length >= found.pairs.length || isOver()) return false;
     const indices = new Set(kept.flat());
-    // The operations of the nemesis are always kept, because only client operations are removed.
+    // Always keep nemesis operations. Only client operations are removed.
     const originals = history.filter(({ index, process }) => process === 'nemesis' || indices.has(index));
     const operations = originals.map((operation, index) => ({ ...operation, index }));
     const judged = judge(operations);
@@ -53,7 +53,7 @@ export async function smallerHistory(
     proving.has(invocation) || proving.has(completion);
   const keyOf = ([invocation = -1]: readonly number[]): Operation['key'] => history[invocation]?.key;
   const keys = new Set(pairs.filter(isProof).map(keyOf));
-  // The smallest selection is tried first. It consists of the operations that prove the anomaly, which are often enough.
+  // Try the smallest candidate first: just the operations that prove the anomaly. These are often enough.
   if (!adopt(pairs.filter(isProof))) adopt(pairs.filter((pair) => keys.has(keyOf(pair))));
   for (let part = Math.ceil(found.pairs.length / 2); part >= 1; part = part === 1 ? 0 : Math.ceil(part / 2)) {
     for (let at = 0; at < found.pairs.length && !isOver(); ) {
@@ -71,7 +71,7 @@ interface Trace {
   readonly operations: readonly number[];
 }
 
-/** Describes an anomaly so that it can be compared between histories. Its operations are identified by their indexes in the complete history. */
+/** Describes an anomaly in a form that can be compared across histories. Operations are identified by their indexes in the full history. */
 function traceOf({ kind, sentence, operations }: Anomaly, originals: readonly Operation[]): Trace {
   return {
     kind,

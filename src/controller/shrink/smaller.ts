@@ -9,7 +9,7 @@ export interface ScriptedRun extends RunOptions {
   readonly script: Script;
 }
 
-/** Converts the options of a run into those of a run that repeats the faults and operations of `script`. */
+/** Derives the options for a run that replays the faults and operations in `script`. */
 export function scripted(options: RunOptions, script: Script): ScriptedRun {
   const { faults, operations } = script;
   return {
@@ -25,7 +25,7 @@ export function withChange(run: ScriptedRun, change: Partial<Script>): ScriptedR
   return scripted(run, { ...run.script, ...change });
 }
 
-/** Ends a run when its failure is visible. Only possible for runs with the ending `cut-off`. */
+/** Truncates a run at the point where its failure becomes visible. Applies only to runs with the `cut-off` ending. */
 export function runUpTo(run: ScriptedRun, seenMs: number): ScriptedRun {
   const { faults, operations, ending } = run.script;
   if (ending.kind !== 'cut-off') return run;
@@ -39,7 +39,7 @@ export function runUpTo(run: ScriptedRun, seenMs: number): ScriptedRun {
   return isWhole && timeLimitMs === run.timeLimitMs ? run : { ...withChange(run, early), timeLimitMs };
 }
 
-/** Shortens a run to its last `durationMs`. Earlier faults are kept if they are still active in this time. */
+/** Keeps only the last `durationMs` of a run. Earlier faults are kept if they are still active in that window. */
 export function lastOf(run: ScriptedRun, durationMs: number): ScriptedRun {
   const fromMs = run.timeLimitMs - durationMs;
   if (fromMs <= 0) return run;
@@ -51,7 +51,7 @@ export function lastOf(run: ScriptedRun, durationMs: number): ScriptedRun {
   return withoutTime(late, 0, fromMs);
 }
 
-/** Keeps a share of the operations, evenly distributed. */
+/** Keeps an evenly spaced fraction of the operations. */
 export function thinned(run: ScriptedRun, share: number): ScriptedRun {
   const { operations } = run.script;
   const count = Math.floor(share * operations.length);
@@ -59,7 +59,7 @@ export function thinned(run: ScriptedRun, share: number): ScriptedRun {
   return withChange(run, { operations: operations.filter((_, place) => kept.has(place)) });
 }
 
-/** Removes a period from a run. Events in this period are moved to its start, and later events happen earlier. */
+/** Cuts a time interval out of a run. Events inside the interval move to its start, and later events shift earlier. */
 export function withoutTime(run: ScriptedRun, fromMs: number, toMs: number): ScriptedRun {
   const moved = (atNs: number): number => atNs - Math.round(1e6 * Math.max(0, Math.min(atNs / 1e6, toMs) - fromMs));
   const { faults, operations } = run.script;
@@ -71,8 +71,8 @@ export function withoutTime(run: ScriptedRun, fromMs: number, toMs: number): Scr
 }
 
 /**
- * Removes all nodes from a run except `kept`. The clients of removed nodes use the remaining ones. Faults that affected only removed nodes are
- * dropped.
+ * Removes all nodes except `kept` from a run. Clients of removed nodes are reassigned to the remaining nodes. Faults that affected only removed nodes
+ * are dropped.
  */
 export function withNodes(run: ScriptedRun, kept: readonly string[]): ScriptedRun {
   const nodes = nodeNames(kept.length);
@@ -87,7 +87,7 @@ export function withNodes(run: ScriptedRun, kept: readonly string[]): ScriptedRu
   return { ...withChange(run, { faults, operations }), nodes };
 }
 
-/** Whether a fault still affects any node, link or membership. */
+/** Whether a fault still affects a node, a link or the cluster membership. */
 function hasEffect({ nodes: hit, shape, groups, stages }: Target, nodes: readonly string[]): boolean {
   if (Array.isArray(groups)) return cutLinks(shape as PartitionShape, groups).length > 0;
   if (Array.isArray(stages))
@@ -99,7 +99,7 @@ export function withOtherNames(fault: PlannedFault, names: ReadonlyMap<string, s
   return { ...fault, target: renamed(fault.target, names) as PlannedFault['target'] };
 }
 
-/** Replaces the names of nodes in a JSON value. Names that map to null are removed from lists and objects. */
+/** Renames the nodes in a JSON value. Names that map to null are removed from arrays and objects. */
 function renamed(value: unknown, names: ReadonlyMap<string, string | null>): unknown {
   const nameOf = (name: string): string | null => names.get(name) ?? (names.has(name) ? null : name);
   if (typeof value === 'string') return nameOf(value);
@@ -109,7 +109,7 @@ function renamed(value: unknown, names: ReadonlyMap<string, string | null>): unk
   return Object.fromEntries(fields.filter(([name]) => name !== null));
 }
 
-/** Variants of a run in which one fault hits one node fewer. */
+/** Variants of a run in which one of the faults targets one fewer node. */
 export function withSmallerTargets(run: ScriptedRun): readonly ScriptedRun[] {
   const { faults } = run.script;
   return faults.flatMap((fault, place) =>
@@ -119,20 +119,20 @@ export function withSmallerTargets(run: ScriptedRun): readonly ScriptedRun[] {
 
 type Target = PlannedFault['target'];
 
-/** Variants of a target with one node fewer. Empty for targets that do not list their nodes. */
+/** Variants of a target, each with one node removed. Empty if the target does not list its nodes. */
 function smallerTargets(target: Target): readonly Target[] {
   const { nodes, groups, shape } = target;
   if (Array.isArray(nodes) && nodes.length > 1)
     return nodes.map((_, place) => withoutPlace(target, nodes.length, place));
   if (!Array.isArray(groups) || shape === 'ring') return [];
   return groups.flatMap((group: unknown, at) => {
-    // The middle group of the partition `bridge` can reach all nodes. Removing a node from this group changes nothing, so it is skipped.
+    // The middle group of a `bridge` partition can reach all nodes. Skip it, since removing a node from it changes nothing.
     if (!Array.isArray(group) || group.length < 2 || (shape === 'bridge' && at === 1)) return [];
     return group.map((_, place) => ({ ...target, groups: groups.with(at, without(group, place, 1)) }));
   });
 }
 
-/** Removes a node from a target, together with its values in other lists of the same length, such as the clock change for each node. */
+/** Removes a node from a target, along with the node's entries in any parallel arrays, such as the per-node clock changes. */
 function withoutPlace(target: Target, nodeCount: number, place: number): Target {
   const fields = Object.entries(target).map(([name, field]) => {
     return [name, Array.isArray(field) && field.length === nodeCount ? without(field, place, 1) : field] as const;
@@ -149,7 +149,7 @@ export function withClients(run: ScriptedRun, count: number): ScriptedRun {
   return withChange(run, { operations });
 }
 
-/** The periods between successive events, in milliseconds. */
+/** The intervals between consecutive events, in milliseconds. */
 export function gapsOf({
   script,
   timeLimitMs,

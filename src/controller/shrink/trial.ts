@@ -12,29 +12,32 @@ import { type ScriptedRun, scripted, withChange } from './smaller.ts';
 
 export interface TrialTask {
   readonly options: RunOptions;
-  /** The failure to look for, as `failureName` returns it. */
+  /** The failure to look for, as returned by `failureName`. */
   readonly failure: string;
   readonly modules: UserModules;
   /**
-   * Whether the run fails if its cluster does not recover within a short timeout. Otherwise such a run is repeated with the full timeout, which takes
-   * much processor time.
+   * Whether to count the run as failed if its cluster does not recover within a short timeout. If false, such a run is repeated with the full
+   * timeout, which is CPU-intensive.
    */
   readonly isHasty?: boolean;
   readonly renewal?: Renewal;
 }
 
 export interface Trial {
-  /** The time at which the failure became visible, in milliseconds since the start of the run. Null if the run has another main failure or none. */
+  /**
+   * The time at which the failure became visible, in milliseconds since the start of the run. Null if the run did not fail or its main failure was a
+   * different one.
+   */
   readonly seenMs: number | null;
-  /** Whether the failure occurred, alone or together with others. */
+  /** Whether the failure occurred, even if alongside other failures. */
   readonly isFailing: boolean;
   readonly size: Size;
 }
 
-/** The size of a run, in the things that a reader has to follow. */
+/** The size of a run, measured by how much a person reading it has to keep track of. */
 export interface Size {
   readonly faults: number;
-  /** The client operations, including the final reads. All attempts on one node during the recovery count as one. */
+  /** The number of client operations, including the final reads. During recovery, all attempts on the same node count as one operation. */
   readonly operations: number;
   readonly clients: number;
   readonly keys: number;
@@ -47,7 +50,7 @@ const soonMs = 5000;
 
 let loading: Promise<SystemDefinition | undefined> | null = null;
 
-/** The task of a thread: makes one run and returns whether it had the failure. */
+/** The worker thread's entry point. Executes one run and reports whether it reproduced the failure. */
 export default async function tryRun({
   options,
   failure,
@@ -72,18 +75,21 @@ export default async function tryRun({
   };
 }
 
-/** The main anomaly of a run. Null if there are no anomalies. */
+/** A run's main anomaly, or null if there are no anomalies. */
 export function failureOf({ anomalies }: Results): Anomaly | null {
   return anomalies[0] ?? null;
 }
 
-/** A name for the cause of a failure: the kind of anomaly, and for a crash also its last output without numbers. */
+/** A name that identifies a failure's cause. It consists of the anomaly kind and, for a crash, the last line of output with numbers masked. */
 export function failureName({ kind, details }: Anomaly): string {
   if (kind !== 'node-crash') return kind;
   return `${kind}: ${lastLineOf(String(details?.output ?? ''))?.replaceAll(/\w*\d\w*/g, '#')}`;
 }
 
-/** The time at which the failure became visible, in milliseconds since the start of the run. Null if the run has another main failure or none. */
+/**
+ * The time at which the failure became visible, in milliseconds since the start of the run. Null if the run did not fail or its main failure was a
+ * different one.
+ */
 export function seenMs(failure: string, results: Results, history: readonly Operation[]): number | null {
   const found = failureOf(results);
   if (found === null || failureName(found) !== failure) return null;
@@ -120,20 +126,22 @@ export function sizeOf(
 interface FailedScript {
   /** The run with all its faults and operations. */
   readonly run: ScriptedRun;
-  /** The same run without those calls for which the workload had no operation. It may behave differently from the original run. */
+  /** The same run, minus the calls for which the workload returned no operation. It may behave differently from the original. */
   readonly withoutEmptyCalls: ScriptedRun;
-  /** The name of the failure, as `failureName` returns it. */
+  /** The failure's name, as returned by `failureName`. */
   readonly failure: string;
-  /** The sentence that describes the failure. */
+  /** A one-sentence description of the failure. */
   readonly sentence: string;
   /** The time at which the failure became visible, in milliseconds since the start of the run. */
   readonly seenMs: number;
 }
 
 /**
- * Converts a failed run into a script: repeats the run, and records all its faults and operations. Null if the repetition differs from the original.
- * The script leaves out the operations before the load, which only show that the clients work. So the load begins at once. All other events keep
- * their times.
+ * Converts a failed run into a script by repeating it and recording all of its faults and operations. Returns null if the repeated run differs from
+ * the original.
+ *
+ * The script omits the initial operations that only check that the clients work, so the load starts immediately. All other events keep their original
+ * times.
  */
 export async function asScript(
   options: RunOptions,

@@ -12,18 +12,18 @@ export interface CheckThreadData {
   /** The channel on which the thread receives histories and returns verdicts. */
   readonly port: MessagePort;
   /**
-   * Counters that all threads share, in the order of `places`. The main thread waits for changes of the counter `done`. Each thread also has its own
-   * counter, which shows that the thread is alive.
+   * Counters shared by all threads, laid out according to `places`. The main thread waits on the `done` counter. Each thread also has its own
+   * heartbeat counter.
    */
   readonly shared: SharedArrayBuffer;
-  /** The index of this thread's own counter. */
+  /** The index of this thread's heartbeat counter. */
   readonly place: number;
 }
 
-/** A task for a thread: to judge the history of one key. The thread returns the result with the same `number`. */
+/** Asks a thread to judge one key's history. The reply carries the same `number`. */
 export interface CheckTask {
   readonly number: number;
-  /** The maximum length of the search for a valid order. The unit is a few hundred steps of the search. */
+  /** The budget for the search for a valid order, in units of a few hundred search steps. */
   readonly looks: number;
   readonly history: readonly Operation[];
 }
@@ -34,7 +34,7 @@ export interface CheckReply {
 }
 
 /**
- * The indexes of the shared counters. `done` counts the finished tasks, and `timeUp` is 1 after the time limit. The threads' own counters start at
+ * Indexes into the shared counters. `done` counts finished tasks. `timeUp` is set to 1 when the time limit expires. The per-thread counters start at
  * `threads`.
  */
 export const places = { done: 0, timeUp: 1, threads: 2 } as const;

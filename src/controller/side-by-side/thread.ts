@@ -3,7 +3,7 @@ import { withLooks } from '../../checker/budget.ts';
 import { checkLinearizability, modelNamed } from '../../checker/linearizability/check.ts';
 import { type CheckReply, type CheckTask, type CheckThreadData, places } from './messages.ts';
 
-/** The program of a checker thread, which judges one history after the other. */
+/** The entry point of a checker thread, which judges histories one at a time. */
 const { model, semantics, timeMs, memoryBytes, heapBytes, port, shared, place } = workerData as CheckThreadData;
 const numbers = new Int32Array(shared);
 

@@ -9,19 +9,19 @@ import type { CheckerResult } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type CheckReply, type CheckTask, type CheckThreadData, places } from './messages.ts';
 
-/** The time that the main thread waits before it checks the time limit again, in milliseconds. */
+/** How long the main thread waits between checks of the time limit, in milliseconds. */
 const lookMs = 100;
-/** The time without a sign of life after which a thread counts as dead, in milliseconds. */
+/** How long a thread may go without a heartbeat before it is considered dead, in milliseconds. */
 const silenceMs = 20_000;
 /**
- * The time without a sign of life after which a thread counts as dead once the search has reached its time limit, in milliseconds. It replaces
- * `silenceMs`, because a silent thread may be in a long step that does not check the time limit.
+ * The heartbeat timeout, in milliseconds, that replaces `silenceMs` once the search has reached its time limit. It is shorter because a silent thread
+ * may be in the middle of a long step that does not check the time limit.
  */
 const silenceAfterDeadlineMs = 1000;
 
 /**
- * Judges histories in several threads. The calling thread is blocked until they have finished, because checkers do not return promises. The threads
- * share the memory budget equally. If a thread dies, the calling thread judges its history instead.
+ * Judges histories on multiple threads. Blocks the calling thread until all are done, because checkers are synchronous. The memory budget is split
+ * equally among the threads. If a thread dies, the calling thread takes over its history.
  */
 export function inThreads(
   model: string,
@@ -52,11 +52,11 @@ interface Thread {
   readonly worker: Worker;
   readonly port: MessagePort;
   readonly place: number;
-  /** The number of the current history. Null if the thread is idle. */
+  /** The number of the history being judged, or null if the thread is idle. */
   task: number | null;
   /**
-   * The last value of the counter that the thread increments while it works. A counter that no longer changes reveals a dead thread. `seenMs` is the
-   * time of the last change, or of the last task.
+   * The last observed value of the heartbeat counter, which the thread increments as it works. If the counter stops changing, the thread is
+   * considered dead. `seenMs` records when the counter last changed or the thread was last given a task.
    */
   sign: number;
   seenMs: number;
@@ -78,8 +78,8 @@ class Threads {
       const place = places.threads + number;
       const workerData: CheckThreadData = { ...asked, port: port2, shared, place };
       const worker = new Worker(module, { workerData, transferList: [port2] });
-      // Errors of the worker are ignored here. The main thread gets no events while it waits, so it detects a dead worker by its counter, which no
-      // longer changes.
+      // Ignore worker errors. The main thread receives no events while it is blocked, so it detects a dead worker by its stalled heartbeat counter
+      // instead.
       worker.on('error', () => {});
       worker.unref();
       return { worker, port: port1, place, task: null, sign: 0, seenMs: performance.now() };
@@ -87,7 +87,7 @@ class Threads {
     return new Threads(new Int32Array(shared), threads);
   }
 
-  /** Judges each history in one of the threads. If a thread dies, the result of its history is missing. */
+  /** Judges each history on one of the threads. If a thread dies, the result for its history is undefined. */
   judge(
     histories: readonly (readonly Operation[])[],
     looks: number,
@@ -145,7 +145,7 @@ function end({ worker, port }: Thread): void {
   void worker.terminate();
 }
 
-/** The compiled program of the threads. Null if it does not exist, for example when running from source. */
+/** The URL of the compiled worker module. Null if it has not been built, for example when running from source. */
 function builtThread(): URL | null {
   try {
     return new URL(builtModule(new URL(threadModule, import.meta.url).href));

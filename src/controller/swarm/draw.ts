@@ -23,9 +23,9 @@ import { ownBug, ownSystem } from '../own-system.ts';
 import type { Mix } from './steering.ts';
 
 /**
- * Chooses the options of one run in a swarm. Options that are not given are random, so that each run has another mix of faults, sizes, rates and
- * timeouts (swarm testing: Groce and others, 2012). Each option has its own random numbers, so giving one does not change the others. `mix` contains
- * the seeds of these random numbers. By default, they are the seed of the run.
+ * Chooses the options for one run in a swarm. Unspecified options are randomized, so each run gets a different mix of faults, sizes, rates and
+ * timeouts (swarm testing; Groce et al., 2012). Each option is drawn from its own random stream, so specifying one does not affect the others. `mix`
+ * holds the seeds for these streams, which default to the run's seed.
  */
 export function drawOptions(asked: GivenOptions, seed: number, mix: Mix = { faults: seed, others: seed }): RunOptions {
   const random = seededRandom(mix.others).fork('swarm');
@@ -33,7 +33,7 @@ export function drawOptions(asked: GivenOptions, seed: number, mix: Mix = { faul
   const given = withFaultsOfBug(asked, ofFaults.fork('bug'));
   const system = given.system?.definition ?? ownSystem;
   const nodeCount = given.nodeCount ?? system.nodes ?? drawNodeCount(ofFaults.fork('nodes'), given);
-  // The options for time-outs, snapshots and limits. Only this project's own Raft node has them.
+  // Timeout, snapshot and limit options apply only to the built-in Raft node.
   const timing = given.system === undefined ? drawTiming(random, given) : null;
   const isAlone = ofFaults.fork('alone').integer(1, 6) === 1;
   const drawnRate = random.fork('rate').pick(system.program === undefined ? ratesPerS : programRatesPerS);
@@ -79,14 +79,14 @@ export function drawOptions(asked: GivenOptions, seed: number, mix: Mix = { faul
 }
 
 /**
- * Whether the messages of a workload are judged by their order alone. Then there may be many clients at a node, so that a leader which is cut off has
- * many uncommitted entries. With the checkers of other workloads, so many operations at a time could take too long to judge.
+ * Whether a workload's messages are judged solely by their order. Such a workload can run many clients per node, so an isolated leader accumulates
+ * many uncommitted entries. Other workloads' checkers could take too long with that many concurrent operations.
  */
 function ordersMessages(workload: string): boolean {
   return workload === broadcast.name || workload === sessions.name;
 }
 
-/** Adds the faults that reveal a planted bug to the options of every second run, because random faults rarely hit some bugs. */
+/** In half of the runs, adds the faults known to expose the planted bug, because random faults rarely trigger some bugs. */
 function withFaultsOfBug(given: GivenOptions, random: Random): GivenOptions {
   if (given.bug == null || given.nemeses !== undefined || random.integer(1, 2) === 1) return given;
   const { nemeses, nodeOptions } = ownBug(given.bug);
@@ -94,14 +94,14 @@ function withFaultsOfBug(given: GivenOptions, random: Random): GivenOptions {
 }
 
 /**
- * The virtual duration of a run with several nemeses, in milliseconds. It is short, because many short runs reach more rare states than a
- * few long ones.
+ * The virtual duration of a run with multiple nemeses, in milliseconds. It is kept short, because many short runs reach more rare states than a few
+ * long ones do.
  */
 function mixedMs(rate: number): number {
   return rate >= 200 ? 5000 : 10_000;
 }
 
-/** Chooses the number of nodes, most often three or five. If nemeses are given, the number is large enough for them. */
+/** Chooses the node count, usually three or five. If the user specified nemeses, the count is large enough to support them. */
 function drawNodeCount(random: Random, given: GivenOptions): number {
   const sizes = [3, 3, 3, 3, 5, 5, 5, 5, 4, 7, 2, 1];
   const feasible = sizes.filter((nodeCount) => isFeasible({ ...given, nodeCount, nemeses: given.nemeses ?? [] }));
@@ -118,7 +118,7 @@ function isFeasible(given: GivenOptions): boolean {
   }
 }
 
-/** The shortest and longest latencies of a network link, in microseconds: within a rack, a data centre and a city, and on an unreliable path. */
+/** Network link latency ranges, in microseconds: within a rack, within a data centre, across a city, and over an unreliable path. */
 const linkLatenciesUs = [
   [10, 50],
   [50, 500],
@@ -126,7 +126,7 @@ const linkLatenciesUs = [
   [100, 20_000],
 ] as const;
 
-/** The shortest and longest latencies of a disk's sync, in microseconds, from a fast solid-state disk to a busy hard disk. */
+/** Disk sync latency ranges, in microseconds, from a fast SSD to a busy hard disk. */
 const syncLatenciesUs = [
   [50, 200],
   [200, 2000],
@@ -134,15 +134,15 @@ const syncLatenciesUs = [
   [500, 30_000],
 ] as const;
 
-/** The rates of operations that a run may have, in operations per second. */
+/** The possible request rates for a run, in operations per second. */
 const ratesPerS = [10, 50, 100, 200, 400];
 /**
- * The rates for systems that are Node.js programs, in operations per second. They are low, because an operation of such a program costs
- * about a millisecond of processor time.
+ * The request rates for Node.js programs, in operations per second. They are low because each operation costs such a program about a millisecond of
+ * CPU time.
  */
 const programRatesPerS = [5, 10, 30, 100];
 
-/** The shortest and longest latencies of reading from a disk, in microseconds, from the page cache to a busy hard disk. */
+/** Disk read latency ranges, in microseconds, from a page cache hit to a busy hard disk. */
 const readLatenciesUs = [
   [5, 50],
   [100, 1000],
@@ -150,18 +150,18 @@ const readLatenciesUs = [
 ] as const;
 
 /**
- * Chooses the shortest and longest latency of the simulated network, in microseconds. The Raft paper (section 5.6) requires messages to be
- * much faster than elections, so an election timeout is at least ten times the longest latency. The time-outs of other systems are unknown;
- * most are longer.
+ * Chooses the simulated network's latency range, in microseconds. The Raft paper (section 5.6) requires message delivery to be much faster than the
+ * election timeout, so the maximum latency is at most a tenth of that timeout. Other systems' timeouts are unknown, but most are longer than the
+ * default assumed here.
  */
 function drawLinkLatencyUs(random: Random, shortestElectionMs = 300) {
   return random.pick(linkLatenciesUs.filter(([, longestUs]) => 10 * longestUs <= shortestElectionMs * 1000));
 }
 
 /**
- * Whether a swarm may use this nemesis with a system. The system must support the faults of the nemesis, and promise to survive them. A system
- * without a list of such faults (`survives`) must survive all kinds, except for broken disks if it has no observer for damaged data: many programs
- * keep nothing on their disk.
+ * Whether a swarm may use this nemesis against a system. The system must support the nemesis's faults and promise to survive them. A system with no
+ * `survives` list is expected to survive every kind of fault. The exception is disk faults, which require an observer for damaged data, because many
+ * programs store nothing on disk.
  */
 function suits(kind: NemesisKind, system: SystemDefinition): boolean {
   if (kind.takes !== undefined && system.administration?.[kind.takes] === undefined) return false;
@@ -171,8 +171,7 @@ function suits(kind: NemesisKind, system: SystemDefinition): boolean {
 }
 
 /**
- * The options with which a system promises to survive the faults of this nemesis, such as `target=one`. Undefined if the system lists no options for
- * this nemesis.
+ * The nemesis options under which the system promises to survive, such as `target=one`. Undefined if the system lists no options for this nemesis.
  */
 function promised({ name }: NemesisKind, { survives = [] }: SystemDefinition) {
   const spec = survives.find((each) => each.startsWith(`${name}:`));
@@ -189,56 +188,57 @@ interface DrawnFaults {
 }
 
 /**
- * Chooses the nemeses of a run and their options. With `isAlone`, the run has only one nemesis, whose faults often last so long that the system must
- * make progress in spite of them. Otherwise, each kind of nemesis is included at random. If the system allows it, a third of these runs have faults
- * that hit every new leader instead, and another quarter have faults that begin at a certain step of a node, such as a snapshot.
+ * Chooses a run's nemeses and their options.
+ *
+ * If `isAlone` is set, the run gets a single nemesis, whose faults often last long enough that the system must make progress while they are active.
+ * Otherwise, each kind of nemesis is included at random. If the system allows it, a third of these mixed runs instead target every new leader.
+ * Another quarter trigger faults when a node takes a particular step, such as a snapshot.
  */
 function drawNemeses(
   random: Random,
   { system, kinds, nodeCount, timeLimitMs, isAlone }: DrawnFaults,
 ): readonly string[] {
-  // The times from the start of one fault to the start of the next. They are longer for systems other than this project's own, which may need a
-  // second or more to elect a leader, and would never serve clients between more frequent faults.
+  // The possible intervals between the starts of consecutive faults. Systems other than the built-in one get longer intervals. They may take a second
+  // or more to elect a leader, so with more frequent faults they would never serve clients.
   const periodsMs = system === ownSystem ? [600, 1200, 2000, 5000] : [2000, 5000];
   const feasible = kinds.flatMap((kind) => {
     if (kind.needsSeveralNodes && nodeCount + dependenciesOf(system).size < 2) return [];
     const drawn = kind.draw?.(random.fork(kind.name), nodeCount);
     return drawn === undefined ? [] : [{ kind, options: promised(kind, system) ?? drawn }];
   });
-  // Other clusters beside the tested one take much processor time, so their nemesis has a smaller share.
+  // The directory nemesis is chosen less often, because the extra clusters it needs are CPU-intensive.
   const chosen = feasible.filter(({ kind }) => !isAlone && random.integer(1, kind === directory ? 6 : 3) === 1);
   if (chosen.length === 0 && feasible.length > 0) chosen.push(random.pick(feasible));
   const specs = chosen.map(({ kind, options }) => {
-    // The time between two faults is at most half of the run's duration, so that there is at least one fault.
+    // Cap the interval between faults at half the run's duration, so that at least one fault occurs.
     const drawnMs = random.pick(isAlone ? [6000, 10_000, 14_000] : periodsMs);
     const everyMs = Math.min(drawnMs, Math.ceil(timeLimitMs / 2));
     const forMs = (everyMs * random.pick([30, 60, 80])) / 100;
     return specOf(kind.name, { ...options, every: everyMs / 1000, for: forMs / 1000 });
   });
-  // Whether faults may hit the leader on purpose. The system must have a status that names its leader, and must promise to survive all kinds of
-  // faults.
+  // Whether faults may deliberately target the leader. The system must report its leader in its status and promise to survive every kind of fault.
   const canAim = system.status !== undefined && system.survives === undefined && nodeCount > 2;
   const moment = random.integer(1, 12);
   if (isAlone || !canAim || moment > 7) return specs;
-  // Faults can begin at a certain step of a node only in this project's own system. Other systems do not report their steps.
+  // Only the built-in system supports step-triggered faults, because other systems do not report their steps.
   if (moment > 4) return system === ownSystem ? drawStepNemeses(random, specs) : specs;
   const ofLeaders = nemesisKinds.filter(({ atLeader }) => atLeader !== undefined);
   const { name, atLeader } = random.integer(1, 2) === 1 ? partition : random.pick(ofLeaders);
   const spec = specOf(name, { ...atLeader, every: 'election' });
-  // The nemesis that hits leaders is combined with at most one other nemesis. More of them would often end a leader's term before the leader has done
-  // anything. Late messages are the most likely one: only they tell the next leader of what an earlier one has asked.
+  // Combine the leader-targeting nemesis with at most one other. With more, a leader's term would often end before the leader had done anything. Late
+  // messages are the most likely choice, because they are the only way for the next leader to learn of an earlier leader's requests.
   const late = specOf(network.name, { fault: random.pick(['reorder', 'delay']), every: 1.2, for: 0.9 });
   return [[spec], [spec, random.pick(specs)], [spec, late]][random.integer(0, 2)] ?? [spec];
 }
 
 /**
- * Chooses a nemesis whose faults begin when a node takes a certain step, such as a snapshot. If the load of the clients does not cause such steps, a
- * second nemesis causes them. Half of the candidacies follow from a transfer, while the old leader still works.
+ * Chooses a nemesis whose faults are triggered when a node takes a particular step, such as a snapshot. If client load does not cause that step, a
+ * second nemesis provokes it. Half the time, candidacies are provoked by a leadership transfer, so the old leader is still running.
  */
 function drawStepNemeses(random: Random, specs: readonly string[]): readonly string[] {
   const kind = random.pick([kill, power, pause, partition]);
   const step = random.pick(stepKinds);
-  // The fault hits the node that takes the step, or the leader, which often waits for that node.
+  // The fault targets either the node taking the step or the leader, which is often waiting for that node.
   const place = random.integer(1, 3) === 1 ? 'leader' : 'one';
   const whom = kind === partition ? { shape: `isolate-${place}` } : { target: place };
   const spec = specOf(kind.name, { ...whom, every: step, for: random.pick([0.05, 0.2, 1]) });

@@ -2,32 +2,32 @@ import { present } from '../../base/assert.ts';
 import { addToList } from '../../base/multimap.ts';
 import { seededRandom } from '../../base/random.ts';
 
-/** The two seeds from which the options of a run are drawn: `faults` for the number of nodes and the faults, `others` for all other options. */
+/** The two seeds used to draw a run's options: `faults` for the node count and the faults, and `others` for everything else. */
 export interface Mix {
   readonly faults: number;
   readonly others: number;
 }
 
 /**
- * The maximum number of states in a run for which pairs of states are counted. For a Node.js program, each executed block of code is a state. Such a
- * run reaches hundreds of states, which would be too many pairs.
+ * Pairs of states are counted only for runs that reach at most this many states. In a Node.js program, every executed code block counts as a state,
+ * so a run reaches hundreds of states and would produce too many pairs.
  */
 const mostPaired = 40;
 
 /**
- * Chooses the options of each run in a swarm. Half of the runs reuse the options of an earlier run that reached a rare state. They reach this state
- * more often than other runs, and a bug often needs more than the rare state alone. Half of these runs reuse only the options for faults, and combine
- * them with new loads and time-outs.
+ * Chooses the options for each run in a swarm. Half of the runs reuse the options of an earlier run that reached a rare state. This makes them more
+ * likely to reach that state again, which matters because reaching it once is often not enough to trigger a bug. Half of those runs reuse only the
+ * fault options and draw a new load and new timeouts.
  */
 export class Steering {
-  /** For each state, and for each pair of states, the seeds for the options of the runs that have reached it. */
+  /** Maps each state and each pair of states to the option seeds of the runs that reached it. */
   readonly #reaching = new Map<string, Mix[]>();
 
-  /** Chooses the seeds for the options of a run. They are the run's own seed, or the seeds of an earlier run that reached a rare state. */
+  /** Chooses the seeds for a run's options: either the run's own seed, or the seeds of an earlier run that reached a rare state. */
   mixOf(seed: number): Mix {
     const random = seededRandom(seed).fork('steering');
     if (this.#reaching.size === 0 || random.integer(1, 2) === 1) return { faults: seed, others: seed };
-    // Rare states are preferred: one reached by half as many runs is chosen twice as often.
+    // Favour rare states: a state reached by half as many runs is chosen twice as often.
     const states = [...this.#reaching.values()].map((mixes) => ({ mixes, weight: 1 / mixes.length }));
     let left = random.fraction() * states.reduce((sum, { weight }) => sum + weight, 0);
     const chosen = states.find(({ weight }) => {

@@ -11,19 +11,19 @@ export interface SwarmRequest {
   readonly given: GivenOptions;
   readonly firstSeed: number;
   readonly count: number;
-  /** Whether to continue after a run that is invalid or has failed. */
+  /** Whether to continue after an invalid run or a harness failure. */
   readonly keepGoing: boolean;
   readonly interrupt: Interrupt;
   readonly ended: (run: SwarmRun) => void;
-  /** Called when a run was repeated with the same result. */
+  /** Called when a repeated run produces the same result as the first time. */
   readonly verified?: () => void;
-  /** The module that a thread executes to make a run. The default is `worker.js` in this folder. */
+  /** The module that worker threads load to execute runs. Defaults to `worker.js` in this folder. */
   readonly worker?: URL;
-  /** The time limit for a run in milliseconds of real time, on an idle machine. By default it depends on the simulated duration. */
+  /** The wall-clock timeout for a run on an idle machine, in milliseconds. The default depends on the simulated duration. */
   readonly runLimitMs?: number;
 }
 
-/** One run in 50 is repeated, to check that it is reproducible. */
+/** One run in 50 is repeated to check that it is reproducible. */
 const verifyOneIn = 50;
 const waveLength = 50;
 
@@ -34,8 +34,7 @@ interface Drawn {
 }
 
 /**
- * Makes simulated runs with successive seeds on all cores. A run that exhausts its memory or never ends counts as failed, and does not harm the other
- * runs.
+ * Simulates runs with consecutive seeds, using all cores. A run that hangs or exhausts its memory counts as failed and does not affect the others.
  */
 export async function swarm(request: SwarmRequest): Promise<void> {
   const { given, firstSeed, count, keepGoing, interrupt } = request;
@@ -63,7 +62,7 @@ export async function swarm(request: SwarmRequest): Promise<void> {
     request.ended(run);
     return run;
   };
-  /** Makes a group of 50 runs. Their options depend only on earlier groups, whatever the number of threads. */
+  /** Executes a wave of 50 runs. Their options depend only on earlier waves, not on the number of threads. */
   const wave = async (from: number): Promise<void> => {
     const drawn = Array.from({ length: Math.min(waveLength, count - from) }, (_, more): Drawn => {
       const seed = (firstSeed + from + more) % 2 ** 32;
@@ -93,8 +92,8 @@ export async function swarm(request: SwarmRequest): Promise<void> {
 }
 
 /**
- * The rank of a run in its group. Runs with a low rank are made first. These are the runs that need little processor time, because they find nearly
- * as many bugs in less time. Runs with a single node come last, because a single node has few ways to fail.
+ * A run's rank within its wave. Lower ranks run first. Cheap runs rank lowest, because they find nearly as many bugs in less CPU time. Single-node
+ * runs go last, because a single node has few ways to fail.
  */
 function rankOf(options: RunOptions): number {
   return options.nodes.length === 1 ? Number.POSITIVE_INFINITY : simulationCost(options);
@@ -104,7 +103,7 @@ export function isFailure({ valid }: SwarmRun): boolean {
   return valid === false || valid === null;
 }
 
-/** Makes a run twice. If the histories differ, the simulation is not reliable and the run counts as failed. */
+/** Executes a run twice. If the histories differ, the simulation is nondeterministic and the run counts as failed. */
 async function makeTwice(
   make: (withHistory: boolean) => Promise<SwarmRun>,
   { verified, interrupt }: SwarmRequest,
@@ -113,7 +112,7 @@ async function makeTwice(
   if (run.valid === null || interrupt.requested) return run;
   const again = await make(false);
   if (interrupt.forced) return run;
-  // The second run has no verdict if its thread died or took too long. This does not mean that the histories differ.
+  // The second run has no verdict if its thread died or timed out. That does not mean the histories differ.
   if (again.valid === null) return again;
   if (again.historySha256 !== run.historySha256) {
     const difference = firstDifference(await make(true), await make(true));
@@ -124,8 +123,8 @@ async function makeTwice(
 }
 
 /**
- * Describes the first difference between the histories of two repetitions of a run. These are additional repetitions, because the first ones did not
- * keep their histories.
+ * Describes the first difference between the histories from two executions of the same run. The caller has to repeat the run twice more for this,
+ * because the first two executions did not keep their histories.
  */
 function firstDifference({ operations: some = [] }: SwarmRun, { operations: others = [] }: SwarmRun): string {
   const [one, other] = [some, others].map((operations) => operations.map((operation) => JSON.stringify(operation)));

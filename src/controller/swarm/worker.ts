@@ -9,21 +9,21 @@ import { loadModules, type UserModules } from '../user-module.ts';
 export interface SwarmTask {
   readonly options: RunOptions;
   readonly modules: UserModules;
-  /** Whether the run also returns its history. */
+  /** Whether to include the history in the result. */
   readonly withHistory?: boolean;
 }
 
-/** The part of a run's results that the swarm keeps. */
+/** The subset of a run's results that the swarm keeps. */
 export interface SwarmRun {
   readonly options: RunOptions;
-  /** The verdict on the history of the run. Null if the harness itself failed. */
+  /** The verdict on the run's history. Null if the harness itself failed. */
   readonly valid: Validity | null;
   readonly summary: string;
   /** The first anomaly of each kind. */
   readonly anomalies: readonly { readonly kind: string; readonly sentence: string }[];
   /** The hash of the run's history. Empty if the harness failed. */
   readonly historySha256: string;
-  /** The number of faults during which the system had to make progress. */
+  /** The number of faults during which the system was required to make progress. */
   readonly fairWindows: number;
   readonly virtualNs: number;
   readonly eventCount: number;
@@ -33,7 +33,7 @@ export interface SwarmRun {
 
 let loading: Promise<SystemDefinition | undefined> | null = null;
 
-/** The task of a thread: makes one run of a swarm. */
+/** The worker thread's entry point. Executes one swarm run. */
 export default async function runOfSwarm({ options, modules, withHistory = false }: SwarmTask): Promise<SwarmRun> {
   loading ??= loadModules(modules);
   const system = await loading;

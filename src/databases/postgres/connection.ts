@@ -11,23 +11,23 @@ import {
 } from '../../hosted/postgres-messages.ts';
 import { copiesFromClient } from './statements.ts';
 
-/** The numbers in the place of the protocol's version by which a client asks for something other than a session. */
+/** Request codes that a client sends in place of the protocol version to ask for something other than a session. */
 const special = { cancel: 80_877_102, tls: 80_877_103, gss: 80_877_104 } as const;
 
-/** The messages after which the server answers: a query, `Sync`, `Flush`, and the end of copied data. */
+/** The message types that trigger a server response: `Query`, `Sync`, `Flush`, `CopyDone` and `CopyFail`. */
 const lastLetters = ['Q', 'S', 'H', 'c', 'f'];
 
 export interface PostgresEvents {
-  /** A client wants a session with these parameters, such as `user` and `database`. */
+  /** Called when a client requests a session, with startup parameters such as `user` and `database`. */
   opened(parameters: ReadonlyMap<string, string>): void;
-  /** A client has sent messages that are answered as a whole. */
+  /** Called when a client has sent a batch of messages that the server answers as a unit. */
   asked(messages: readonly PostgresMessage[]): void;
-  /** A client wants to end the request of the session with this number. */
+  /** Called when a client asks to cancel the given session's current request. */
   cancelled(session: number): void;
   closed(): void;
 }
 
-/** The connection of one client, without any knowledge of SQL. */
+/** A single client connection. It handles the wire protocol and knows nothing about SQL. */
 export class PostgresConnection {
   readonly #socket: Socket;
   readonly #clock: Clock;
@@ -56,7 +56,7 @@ export class PostgresConnection {
     });
   }
 
-  /** Sends bytes once the process has done everything that it waits for, such as writing to the disk. */
+  /** Sends bytes once the process has finished any blocking work, such as disk writes. */
   send(bytes: Uint8Array, isLate: boolean): void {
     const write = (): void => {
       if (!this.#isClosed) this.#socket.write(bytes);
@@ -65,7 +65,7 @@ export class PostgresConnection {
     else write();
   }
 
-  /** Ends the session with an error. */
+  /** Terminates the session with an error. */
   refuse(code: string, text: string): void {
     if (this.#isClosed) return;
     this.#socket.write(errorMessage('FATAL', code, text));
@@ -82,7 +82,7 @@ export class PostgresConnection {
     for (const each of messages) this.#take(each);
   }
 
-  /** Takes a message that begins a connection, which has no letter. Returns whether it has arrived as a whole. */
+  /** Consumes a startup message, which has no type byte. Returns false if the message has not fully arrived yet. */
   #start(): boolean {
     const bytes = this.#bytes;
     if (this.#isClosed || bytes.length < 8 || bytes.length < bytes.readInt32BE(0)) return false;
@@ -113,7 +113,7 @@ export class PostgresConnection {
     this.#request.push(given);
     if (!lastLetters.includes(letter)) return;
     if (letter === 'Q' && copiesFromClient(textsIn(given, 1)[0] ?? '')) {
-      // The client sends its data only after this answer. The server gets the query together with the data.
+      // The client waits for this response before sending its data. The server then receives the query and the data together.
       this.#socket.write(message('G', Buffer.from([0, 0, 0])));
       return;
     }
@@ -121,7 +121,7 @@ export class PostgresConnection {
   }
 }
 
-/** The answer to a client whose session begins. */
+/** The response sent to a client at the start of its session. */
 export function welcome(session: number, parameters: readonly (readonly [name: string, value: string])[]): Buffer {
   return Buffer.concat([
     message('R', int32(0)),
@@ -131,7 +131,7 @@ export function welcome(session: number, parameters: readonly (readonly [name: s
   ]);
 }
 
-/** The number of the process that a real server would have for a session. The function `pg_backend_pid` returns it too. */
+/** The backend process ID that a real server would assign to a session. `pg_backend_pid` returns the same value. */
 export function processOf(session: number): number {
   return 1000 + session;
 }

@@ -9,10 +9,10 @@ import { dataPath, type EngineWorld, importPglite, PostgresEngine, pgliteVersion
 import type { ModuleFiles } from './module.ts';
 import { sessionFunctions } from './session-functions.ts';
 
-/** The files of a server by their paths in its directory, each after the directory that contains it. Null stands for a directory. */
+/** A server's files, keyed by path relative to the data directory. Each directory precedes its contents. A null value denotes a directory. */
 type DataFiles = ReadonlyMap<string, Uint8Array | null>;
 
-/** The content of a new server. */
+/** A new server's initial contents. */
 export interface FirstContent {
   readonly database: string;
   readonly user: string;
@@ -20,7 +20,7 @@ export interface FirstContent {
   readonly sql: string;
 }
 
-/** Removes a third of all files. Only `create database` with `template template0` would need them. */
+/** Drops `template0`, which accounts for a third of all files. Only `create database` with `template template0` needs it. */
 const unusedDatabase = [
   `update pg_database set datistemplate = false where datname = 'template0'`,
   `drop database template0`,
@@ -29,7 +29,7 @@ const unusedDatabase = [
 
 const prepared = new Map<string, Promise<DiskImage>>();
 
-/** The files of a new server with this content. Each thread makes them once. */
+/** The files for a new server with the given contents. They are built once per thread. */
 export function firstFiles(content: FirstContent, engine: PostgresEngine): Promise<DiskImage> {
   const key = JSON.stringify(content);
   const made = prepared.get(key) ?? emptyServer(engine).then((files) => imageOf(filled(files, content, engine)));
@@ -37,7 +37,7 @@ export function firstFiles(content: FirstContent, engine: PostgresEngine): Promi
   return made;
 }
 
-/** Makes the files of a server without any content, and keeps them in this package. */
+/** Builds the files for an empty server and caches them in this package. */
 export async function keepEmptyServer(): Promise<void> {
   await emptyServer(await PostgresEngine.load());
 }
@@ -45,14 +45,14 @@ export async function keepEmptyServer(): Promise<void> {
 function filled(files: DataFiles, { database, user, sql }: FirstContent, engine: PostgresEngine): DataFiles {
   const first = [
     ...(database === 'postgres' ? [] : [`create database "${database.replaceAll('"', '""')}" template postgres`]),
-    // The server always runs as this user, who cannot be renamed by `alter role`.
+    // The server always runs as this user, so `alter role` cannot rename it.
     ...(user === 'postgres' ? [] : [`update pg_authid set rolname = '${user.replaceAll("'", "''")}' where oid = 10`]),
   ];
   const made = first.length === 0 ? files : changed(files, 'postgres', first, engine);
   return sql.trim() === '' ? made : changed(made, database, [sql], engine);
 }
 
-/** Starts a server on these files in the memory of the engine, runs SQL, and returns the files afterwards. */
+/** Starts a server on an in-memory copy of these files, runs the SQL and returns the resulting files. */
 function changed(files: DataFiles, database: string, sql: readonly string[], engine: PostgresEngine): DataFiles {
   const mount = (FS: ModuleFiles) => {
     writeFiles(FS, files);
@@ -67,8 +67,8 @@ function changed(files: DataFiles, database: string, sql: readonly string[], eng
 }
 
 /**
- * The surroundings of a server that is prepared. Its time is the day before simulated time begins, and its random numbers are always the same, so that
- * every thread makes the same files.
+ * The environment in which a server's initial files are built. The clock is fixed at the day before simulated time starts, and the random numbers are
+ * deterministic, so every thread builds identical files.
  */
 function worldInAdvance(): EngineWorld {
   let state = 1;
@@ -83,10 +83,7 @@ function worldInAdvance(): EngineWorld {
   };
 }
 
-/**
- * The files of a server without any content. PGlite needs seconds to make them, so they are kept beside this module. The published package contains
- * them.
- */
+/** The files for an empty server. PGlite takes seconds to build them, so they are cached next to this module and shipped in the published package. */
 async function emptyServer(engine: PostgresEngine): Promise<DataFiles> {
   const kept = join(import.meta.dirname, `empty-server-${pgliteVersion()}.br`);
   const bytes = await readFile(kept).catch(() => null);
@@ -94,7 +91,7 @@ async function emptyServer(engine: PostgresEngine): Promise<DataFiles> {
   const made = changed(await initialized(), 'postgres', [sessionFunctions, ...unusedDatabase], engine);
   const params = { [constants.BROTLI_PARAM_QUALITY]: 5, [constants.BROTLI_PARAM_LGWIN]: 24 };
   const compressed = await promisify(brotliCompress)(serialize(made), { params });
-  // Other threads may write the same file. Without permission to write here, each process makes the files anew.
+  // Other threads may be writing the same file. If this directory is not writable, each process rebuilds the files.
   const written = `${kept}.${process.pid}-${performance.now()}`;
   await writeFile(written, compressed).then(
     () => rename(written, kept),
@@ -141,7 +138,7 @@ function removeFiles(FS: ModuleFiles, directory: string): void {
   }
 }
 
-/** The files in the form in which a simulated disk takes them. */
+/** Converts the files to an image for the simulated disk. */
 function imageOf(files: DataFiles): DiskImage {
   const inDirectories = new Map<string, [string, DiskImage][]>([['.', []]]);
   for (const [path, content] of files) {

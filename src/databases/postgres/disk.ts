@@ -2,7 +2,7 @@ import { ChaosError } from '../../base/errors.ts';
 import type { FileCalls, FileStatus, FileSystem, OpenHow } from '../../base/file-system.ts';
 import type { ModuleFiles, ModuleNode, ModuleStream } from './module.ts';
 
-/** The numbers of WASI for the errors of the simulated disk. */
+/** WASI error numbers for the simulated disk's errors. */
 const errorNumbers: Readonly<Record<string, number>> = {
   ...{ EBADF: 8, EEXIST: 20, EINVAL: 28, EIO: 29, EISDIR: 31, ENOENT: 44, ENOSPC: 51, ENOTDIR: 54, ENOTEMPTY: 55 },
 };
@@ -10,17 +10,17 @@ const errorNumbers: Readonly<Record<string, number>> = {
 const directoryMode = 0o40700;
 const fileMode = 0o100600;
 
-/** The flag of `open` by which each write is durable. */
+/** The `open` flag that makes every write durable (`O_DSYNC`). */
 const syncsFlag = 0o10000;
 
-/** A change of a file's attributes. */
+/** A change to a file's attributes. */
 interface Attributes {
   readonly size?: number;
 }
 
 /**
- * Puts files of a simulated machine into the file system of PostgreSQL's WebAssembly module, at `path` in both. `failed` gets each error other than a
- * missing file, since PostgreSQL reports only its number. Returns a function that takes the files out again.
+ * Mounts the simulated machine's directory `path` at the same path in the PostgreSQL WebAssembly module's file system. `failed` is called with every
+ * error except ENOENT, since PostgreSQL reports only the error number. Returns a function that unmounts the directory.
  */
 export function mountFiles(FS: ModuleFiles, files: FileSystem, path: string, failed: (error: Error) => void) {
   const call = <Name extends keyof FileCalls>(name: Name, ...given: Parameters<FileCalls[Name]>) => {
@@ -39,7 +39,7 @@ export function mountFiles(FS: ModuleFiles, files: FileSystem, path: string, fai
     node.stream_ops = streamCalls;
     return node;
   };
-  /** Calls `use` with a descriptor of a file that the program has not opened itself. */
+  /** Temporarily opens a file that the program has not opened itself, and passes the descriptor to `use`. */
   const opened = <Result>(file: string, how: Partial<OpenHow>, use: (fd: number) => Result): Result => {
     const fd = call('open', file, { ...howOf(2), ...how });
     try {
@@ -117,13 +117,13 @@ function howOf(flags: number): OpenHow {
   const access = flags & 3;
   return {
     ...{ reads: access !== 1, writes: access !== 0, mode: fileMode },
-    // Emscripten itself creates and empties files, and moves to the end before it appends.
+    // Emscripten handles file creation and truncation itself, and seeks to the end before appending.
     ...{ creates: false, mustBeNew: false, empties: false, appends: false },
     syncs: (flags & syncsFlag) !== 0,
   };
 }
 
-/** The attributes of a file, as Emscripten expects them. PostgreSQL refuses a directory that others can read. */
+/** A file's attributes in the form Emscripten expects. PostgreSQL rejects a directory that other users can read. */
 function attributesOf({ isDirectory, inode, bytes, readMs, writtenMs, changedMs }: FileStatus) {
   return {
     ...{ dev: 1, ino: inode, nlink: 1, uid: 0, gid: 0, rdev: 0, blksize: 4096, blocks: Math.ceil(bytes / 512) },

@@ -9,31 +9,31 @@ import { createdExtensions, installExtension } from './extensions.ts';
 import type { ModuleFiles, PostgresModule } from './module.ts';
 import { sessionFile } from './session-functions.ts';
 
-/** The directory of the server's files, in the WebAssembly module and on the simulated disk. */
+/** The server's data directory, both in the WebAssembly module and on the simulated disk. */
 export const dataPath = '/data/postgres';
 
-/** The libraries that are loaded before a server starts. */
+/** The libraries to preload before a server starts. */
 const firstLibraries = ['plpgsql', 'dict_snowball'].map((name) => `/pglite/lib/postgresql/${name}.so`);
 
-/** The extensions that servers of this thread have created so far. */
+/** The extensions created so far by servers on this thread. */
 const usedExtensions = new Set<string>();
 
-/** The status by which PostgreSQL's code reports an error that its main loop handles. */
+/** The exit status that PostgreSQL uses to signal an error for its main loop to handle. */
 const jumpStatus = 100;
-/** The result of the function `main` when the server is ready for requests. */
+/** The value that `main` returns when the server is ready for requests. */
 const readyStatus = 99;
 
-/** The settings that make PostgreSQL a single process. They come after the user's settings. */
+/** Settings that make PostgreSQL run as a single process. They override the user's settings. */
 const ownSettings = {
   ...{ max_worker_processes: '0', max_parallel_workers: '0', max_parallel_workers_per_gather: '0' },
   ...{ max_parallel_maintenance_workers: '0', io_method: 'sync', exit_on_error: 'off', log_checkpoints: 'off' },
-  // The memory is put back before each start, so it has to be small.
+  // Memory is restored before each start, so keep it small.
   shared_buffers: '4MB',
 };
 
-/** The surroundings of a server. */
+/** The environment that a server runs in. */
 export interface EngineWorld {
-  /** Microseconds since 1970. */
+  /** Microseconds since the Unix epoch. */
   wallUs(): number;
   monotonicNs(): number;
   /** A random byte. */
@@ -45,18 +45,18 @@ export interface ServerStart {
   readonly world: EngineWorld;
   readonly database: string;
   readonly settings: Readonly<Record<string, string>>;
-  /** Makes the files of the server appear at `dataPath`, and returns a function that removes them. */
+  /** Mounts the server's files at `dataPath` and returns a function that unmounts them. */
   readonly mount: (files: ModuleFiles) => () => void;
 }
 
-/** A PostgreSQL server that has ended by itself. */
+/** Thrown when a PostgreSQL server exits unexpectedly. */
 export class ServerEnded extends Error {
   override readonly name = 'ServerEnded';
 }
 
 /**
- * PostgreSQL in WebAssembly, as PGlite's makers compile it. It can be started again and again: each start puts its memory back to the state before the
- * function `main`, and then runs PostgreSQL's own start on the files, with its crash recovery. It has one session.
+ * PGlite's WebAssembly build of PostgreSQL. It supports a single session and can be restarted any number of times. Each start restores memory to its
+ * state before `main`, then runs PostgreSQL's normal startup on the data files, including crash recovery.
  */
 export class PostgresEngine {
   readonly #module: PostgresModule;
@@ -90,7 +90,7 @@ export class PostgresEngine {
     this.#streams = [...module.FS.streams];
   }
 
-  /** Loads PostgreSQL. Takes about half a second, so engines are used again. */
+  /** Loads PostgreSQL. This takes about half a second, so engines are reused. */
   static async load(): Promise<PostgresEngine> {
     const { PGlite } = await importPglite();
     const place = new Place();
@@ -114,12 +114,15 @@ export class PostgresEngine {
     return new PostgresEngine(module, place, new Set(usedExtensions));
   }
 
-  /** Whether the engine can be started again. A library that was loaded during a run would not be found in the memory of the next one. */
+  /**
+   * Whether the engine can be restarted. This is false once a run has loaded a library, because the library would be missing from the next run's
+   * restored memory.
+   */
   get isReusable(): boolean {
     return !this.#place.hasNewLibraries;
   }
 
-  /** Starts the server. Returns when it is ready for requests. Throws `ServerEnded` if the files are damaged. */
+  /** Starts the server and returns once it is ready for requests. Throws `ServerEnded` if the data files are corrupt. */
   start({ world, database, settings, mount }: ServerStart): void {
     const module = this.#module;
     const { FS } = module;
@@ -137,7 +140,7 @@ export class PostgresEngine {
     ]);
     this.#guarded(() => {
       module._pgl_setPGliteActive(1);
-      // `-O` allows changes of system tables, which the functions for advisory locks need.
+      // `-O` allows system tables to be modified, which the advisory lock functions require.
       const status = module.callMain(['--single', '-O', '-j', ...words, '-D', dataPath, database]);
       if (status !== readyStatus) throw new ServerEnded(`the server ended with status ${status}`);
       module._pgl_startPGlite();
@@ -145,7 +148,7 @@ export class PostgresEngine {
     this.#replies = [];
   }
 
-  /** Makes the extensions available that the SQL creates. */
+  /** Installs any extensions that the SQL creates. */
   prepareFor(sql: string): void {
     for (const name of createdExtensions(sql)) usedExtensions.add(name);
     this.#installExtensions();
@@ -158,7 +161,7 @@ export class PostgresEngine {
     }
   }
 
-  /** Gives messages of a client to the server, and returns its answer. */
+  /** Passes a client's messages to the server and returns the response. */
   run(request: Uint8Array): Buffer {
     const module = this.#module;
     this.#request = request;
@@ -180,12 +183,12 @@ export class PostgresEngine {
     return Buffer.concat(this.#replies.splice(0));
   }
 
-  /** Tells the functions for advisory locks whose request follows. */
+  /** Tells the advisory lock functions which session the next request belongs to. */
   setSession(id: number): void {
     this.#module.FS.writeFile(sessionFile, Buffer.from(String(id)));
   }
 
-  /** Runs SQL, and returns the rows. Throws the first error. */
+  /** Runs SQL and returns the rows. Throws on the first error. */
   query(sql: string): readonly (readonly (string | null)[])[] {
     const { messages } = splitMessages(this.run(message('Q', sql)));
     const error = messages.find((each) => letterOf(each) === 'E');
@@ -193,7 +196,7 @@ export class PostgresEngine {
     return messages.filter((each) => letterOf(each) === 'D').map(columnsOf);
   }
 
-  /** Shuts the server down in order, so that its files need no recovery, and lets `read` read them. */
+  /** Shuts the server down cleanly, so that its files need no recovery, then passes the files to `read`. */
   stop<Result>(read: (files: ModuleFiles) => Result): Result {
     this.#module._pgl_setPGliteActive(0);
     this.#module._pgl_run_atexit_funcs();
@@ -220,20 +223,20 @@ interface WasmImports {
 
 type Instantiated = (instance: { readonly exports: WasmFunctions }, module: unknown) => void;
 
-/** The options with which PGlite makes the module. */
+/** The options that PGlite uses to create the module. */
 interface ModuleOptions {
   readonly wasmMemory: { readonly buffer: ArrayBuffer };
   readonly instantiateWasm: (imports: WasmImports, done: Instantiated) => object;
 }
 
-/** Stands between the WebAssembly module and the functions that it imports from JavaScript, for those that reach the world. */
+/** Intercepts the WebAssembly module's calls to imported JavaScript functions that interact with the outside world. */
 class Place {
   world: EngineWorld | null = null;
   hasNewLibraries = false;
   #options: ModuleOptions | null = null;
   #endOfHeap = 0;
 
-  /** The number of bytes from the beginning of the memory that may have been changed. */
+  /** The number of bytes at the start of memory that may have been modified. */
   usedBytes(): number {
     return this.#view().getUint32(this.#endOfHeap, true);
   }
@@ -246,7 +249,7 @@ class Place {
     return this.world?.byte() ?? 0;
   }
 
-  /** Adds itself to the options of the module. */
+  /** Returns the module options with hooks added to intercept the module's imports and output. */
   added(given: object): object {
     const options = given as ModuleOptions;
     this.#options = options;
@@ -255,7 +258,7 @@ class Place {
         this.#endOfHeap = Number(instance.exports['emscripten_get_sbrk_ptr']?.());
         done(instance, module);
       });
-    // A server without other processes also prints a prompt and its name, which are no messages.
+    // In single-user mode, the server also prints a prompt and its name. These are not log messages.
     const print = (line: string): void => {
       if (/^\d{4}-\d\d-\d\d /.test(line)) this.world?.log(line);
     };
@@ -272,9 +275,9 @@ class Place {
         ...env,
         emscripten_date_now: () => wallUs() / 1000,
         emscripten_get_now: () => monotonicNs() / 1e6,
-        // Requests take no virtual time, so a timer for one would never fire.
+        // Requests take no virtual time, so a request's timer would never fire.
         _setitimer_js: () => 0,
-        // Emscripten's own function does nothing.
+        // Emscripten's implementation is a no-op.
         __syscall_fdatasync: (fd) => -Number(wasi['fd_sync']?.(fd)),
         _dlopen_js: (library) => {
           this.hasNewLibraries = true;
@@ -298,10 +301,10 @@ class Place {
   }
 }
 
-/** The version of PGlite whose internal functions this package knows. */
+/** The PGlite version whose internals this package relies on. */
 const knownVersion = /^0\.6\./;
 
-/** The installed version of PGlite. Throws if there is none. */
+/** The installed PGlite version. Throws if PGlite is not installed. */
 export function pgliteVersion(): string {
   const entry = createRequire(import.meta.url).resolve('@electric-sql/pglite');
   const manifest: unknown = JSON.parse(readFileSync(join(dirname(entry), '../package.json'), 'utf8'));

@@ -4,17 +4,17 @@ import { dirname, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import type { ModuleFiles } from './module.ts';
 
-/** The size of a block in a tar archive. */
+/** The block size of a tar archive. */
 const blockBytes = 512;
 
-/** The extensions that the SQL creates. */
+/** The names of the extensions that the SQL creates. */
 export function createdExtensions(sql: string): readonly string[] {
   return [...sql.matchAll(/\bcreate\s+extension\s+(?:if\s+not\s+exists\s+)?"?([\w-]+)/gi)].map(([, name = '']) => name);
 }
 
 /**
- * Puts an extension of PGlite's package beside the others, where `create extension` looks for it. Returns the paths of its libraries. An unknown
- * extension has none, and PostgreSQL says that it is not there.
+ * Installs an extension bundled with PGlite in the location where `create extension` looks for it. Returns the paths to the extension's libraries.
+ * For an unknown extension, returns an empty list and leaves PostgreSQL to report the error.
  */
 export function installExtension(FS: ModuleFiles, name: string): readonly string[] {
   const pglite = dirname(createRequire(import.meta.url).resolve('@electric-sql/pglite'));

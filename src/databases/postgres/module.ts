@@ -1,12 +1,12 @@
-/** The parts of PGlite's WebAssembly module that this package uses. PGlite exports them, but documents only its own client. */
+/** The parts of PGlite's WebAssembly module that this package uses. PGlite exports them but documents only its own client API. */
 export interface PostgresModule {
-  /** The memory of the program. It is another array after the memory has grown. */
+  /** The program's memory. This array is replaced whenever the memory grows. */
   readonly HEAPU8: Uint8Array;
   readonly FS: ModuleFiles;
   callMain(words: readonly string[]): number;
   stackSave(): number;
   stackRestore(place: number): void;
-  /** Makes a function callable from WebAssembly, and returns its number. */
+  /** Makes a function callable from WebAssembly and returns its function table index. */
   addFunction(called: (pointer: number, length: number) => number, signature: string): number;
   stringToUTF8OnStack(text: string): number;
   _dlopen(path: number, flags: number): number;
@@ -21,7 +21,7 @@ export interface PostgresModule {
   _PostgresSendReadyForQueryIfNecessary(): void;
 }
 
-/** A file or directory, as Emscripten knows it. */
+/** Emscripten's representation of a file or directory. */
 export interface ModuleNode {
   readonly parent: ModuleNode;
   readonly mount: { readonly mountpoint: string };
@@ -38,11 +38,11 @@ export interface ModuleStream {
   readonly position: number;
   readonly stream_ops: { readonly fsync?: (stream: ModuleStream) => number };
   readonly shared: { refcount?: number };
-  /** The descriptor of the simulated file. */
+  /** The file descriptor on the simulated disk. */
   simulated?: number;
 }
 
-/** Emscripten's file system. Errors are instances of `ErrnoError` with the numbers of WASI. */
+/** Emscripten's file system. Errors are `ErrnoError` instances with WASI error numbers. */
 export interface ModuleFiles {
   readonly streams: (ModuleStream | null | undefined)[];
   readonly ErrnoError: new (errno: number) => Error;

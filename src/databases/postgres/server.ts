@@ -16,7 +16,7 @@ import { PostgresSession, type SessionRequest } from './session.ts';
 import { lockWaitCode } from './session-functions.ts';
 import { beginsTransaction, changesSettings, dropsStatements, listened, onlyReads, sqlText } from './statements.ts';
 
-/** The time for which a transaction may be idle while others wait for it, in milliseconds. */
+/** How long a transaction may stay idle while it blocks other clients, in milliseconds. */
 const longestIdleMs = 5000;
 
 export interface ServerParts {
@@ -27,13 +27,13 @@ export interface ServerParts {
   readonly database: string;
   readonly user: string;
   readonly log: (line: string) => void;
-  /** Called when a client waits for the transaction of another one. */
+  /** Called when a client has to wait for another client's transaction. */
   readonly waited: () => void;
-  /** Called when PostgreSQL has ended because of an error. */
+  /** Called when PostgreSQL exits with an error. */
   readonly ended: (error: Error) => void;
 }
 
-/** The parameters that a server tells each client. */
+/** The parameters that the server reports to each client. */
 const toldParameters = [
   ...['server_version', 'server_encoding', 'client_encoding', 'DateStyle', 'IntervalStyle', 'TimeZone'],
   ...['integer_datetimes', 'standard_conforming_strings', 'is_superuser', 'session_authorization'],
@@ -41,12 +41,13 @@ const toldParameters = [
 ];
 
 /**
- * A PostgreSQL server with many clients on the single session of an engine. Each client has its own settings, prepared statements, advisory locks and
- * notifications.
+ * A PostgreSQL server that multiplexes many clients onto an engine's single session. Each client has its own settings, prepared statements, advisory
+ * locks and notifications.
  *
- * While a transaction has only read, others run between its requests, as in PostgreSQL. For that it is rolled back, and begun again when its client goes
- * on. With the isolation level `read committed` this changes nothing, since each statement sees what is committed by then. When it has written or
- * locked something, all others wait until it ends. In PostgreSQL, they would wait only for the same rows.
+ * As long as a transaction has only performed reads, other clients can run between its requests, as in PostgreSQL. To allow this, the transaction is
+ * rolled back, then restarted on its client's next request. Under `read committed` isolation this is invisible, since each statement sees the latest
+ * committed data anyway. Once a transaction has written or locked anything, all other clients wait for it to end. Real PostgreSQL would block only
+ * those that need the same rows.
  */
 export class PostgresServer {
   readonly #parts: ServerParts;
@@ -54,13 +55,13 @@ export class PostgresServer {
   readonly #parameters: readonly (readonly [name: string, value: string])[];
   readonly #mostSessions: number;
   readonly #walDelayMs: number;
-  /** Whether a transaction may be committed before it is on the disk. */
+  /** Whether a transaction may commit before it is flushed to disk. */
   #commitsEarly: boolean;
-  /** The session whose settings the engine has. */
+  /** The session whose settings are currently applied to the engine. */
   #active: PostgresSession | null = null;
   /** The session whose transaction is open in the engine. */
   #owner: PostgresSession | null = null;
-  /** The prepared statements of the engine, and the session that each belongs to. */
+  /** Maps each of the engine's prepared statements to the session that owns it. */
   readonly #statements = new Map<string, number>();
   #lastSession = 0;
   #lastRequest = 0;
@@ -121,7 +122,7 @@ export class PostgresServer {
     connection.send(welcome(session.id, this.#parameters), false);
   }
 
-  /** Takes a request. An empty one means that the client has gone. */
+  /** Queues a request. An empty request means that the client has disconnected. */
   #ask(connection: PostgresConnection, messages: readonly PostgresMessage[]): void {
     const session = [...this.#sessions].find((each) => each.connection === connection);
     if (session === undefined) return;
@@ -130,7 +131,7 @@ export class PostgresServer {
     this.#work();
   }
 
-  /** Ends the request of a session that waits. Others take no time, so they are over when a client wants to end them. */
+  /** Cancels a session's waiting request. Requests that do not wait take no time, so they finish before they can be cancelled. */
   #cancel(process: number): void {
     const session = [...this.#sessions].find(({ id }) => processOf(id) === process);
     const request = session?.requests.shift();
@@ -163,7 +164,7 @@ export class PostgresServer {
     return null;
   }
 
-  /** Rolls back the open transaction if that changes nothing for its client. Returns whether the engine is free then. */
+  /** Rolls back the open transaction if its client would not notice. Returns whether the engine is now free. */
   #suspend(owner: PostgresSession): boolean {
     const { transaction } = owner;
     if (transaction === null || transaction.begin === null) return false;
@@ -237,7 +238,7 @@ export class PostgresServer {
     session.connection.send(Buffer.concat(replies), clock.nowNs() > startNs);
   }
 
-  /** Gives the engine the settings of a session, and continues its transaction. Returns false if the settings are wrong. */
+  /** Applies a session's settings to the engine and resumes the session's transaction. Returns false if the settings are invalid. */
   #enter(session: PostgresSession): boolean {
     const { engine } = this.#parts;
     const previous = this.#active;
@@ -261,7 +262,7 @@ export class PostgresServer {
     if (!session.isSuspended) return true;
     session.isSuspended = false;
     engine.query(session.transaction?.begin ?? 'begin');
-    // A failed transaction accepts nothing but its end.
+    // Restore the failed state, in which the transaction rejects all statements until it ends.
     if (session.transaction?.hasFailed === true) engine.run(message('Q', 'select 1 / 0'));
     return true;
   }
@@ -273,7 +274,7 @@ export class PostgresServer {
       .map(([name, value]) => [name ?? '', value ?? '']);
   }
 
-  /** Notes what a statement changes in the state of its session. */
+  /** Records a statement's effects on its session's state. */
   #note(session: PostgresSession, sql: string): void {
     if (changesSettings(sql)) session.hasChangedSettings = true;
     if (/synchronous_commit/i.test(sql)) this.#commitsEarly = true;
@@ -285,20 +286,20 @@ export class PostgresServer {
     if (listened(sql, session.channels)) this.#listenAgain();
   }
 
-  /** Makes the engine listen to the channels of all sessions, after one of them has left a channel. */
+  /** Resubscribes the engine to every session's channels after one session has unsubscribed from a channel. */
   #listenAgain(): void {
     const channels = new Set([...this.#sessions].flatMap((each) => [...each.channels]));
     for (const channel of channels) this.#parts.engine.query(`listen "${channel.replaceAll('"', '""')}"`);
   }
 
-  /** Sends a notification to all sessions that listen to its channel. */
+  /** Sends a notification to all sessions listening on its channel. */
   #notify(from: PostgresSession, notification: PostgresMessage): void {
     const [channel = ''] = textsIn(notification, 1, 9);
     const told = message('A', int32(processOf(from.id)), notification.subarray(9));
     for (const { channels, connection } of this.#sessions) if (channels.has(channel)) connection.send(told, true);
   }
 
-  /** Ends a session whose client has gone. */
+  /** Closes a session whose client has disconnected. */
   #close(session: PostgresSession): void {
     const { engine } = this.#parts;
     if (this.#owner === session) {
@@ -312,7 +313,7 @@ export class PostgresServer {
     this.#progress += 1;
   }
 
-  /** Ends a transaction that others wait for if its client does nothing for long. */
+  /** Terminates a transaction that stays idle for too long while blocking other clients. */
   #watchOwner(): void {
     this.#idle?.cancel();
     this.#idle = null;
@@ -327,7 +328,7 @@ export class PostgresServer {
     });
   }
 
-  /** Writes committed transactions to the disk, as the process `walwriter` of a real server does. */
+  /** Flushes committed transactions to disk, like a real server's `walwriter` process. */
   #writeWalSoon(): void {
     this.#walWriter ??= this.#parts.clock.setTimer(this.#walDelayMs, () => {
       this.#walWriter = null;

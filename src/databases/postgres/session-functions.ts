@@ -1,4 +1,4 @@
-/** The file that contains the number of the client whose request the server handles. */
+/** The file that holds the ID of the client currently being served. */
 export const sessionFile = '/session';
 
 const lockFunctions = [
@@ -9,12 +9,12 @@ const lockFunctions = [
   'advisory_unlock',
 ];
 
-/** The error code of a request that has to wait for an advisory lock. */
+/** The error code raised when a request has to wait for an advisory lock. */
 export const lockWaitCode = 'RC001';
 
 /**
- * SQL that gives each client its own advisory locks and process number, although all clients share one session of PostgreSQL. Each lock has the number
- * of its owner in the last 16 bits of its key, and a hash of the user's key before them. PostgreSQL's own functions get other names, and are used below.
+ * SQL that gives each client its own advisory locks and process ID, even though all clients share one PostgreSQL session. The low 16 bits of each
+ * lock key hold the owner's ID, and the remaining bits hold a hash of the user's key. PostgreSQL's built-in functions are renamed and wrapped.
  */
 export const sessionFunctions = [
   `create function pg_catalog.chaos_session() returns int8 language sql stable security definer

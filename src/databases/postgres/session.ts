@@ -1,44 +1,44 @@
 import { letterOf, message, type PostgresMessage, textsIn } from '../../hosted/postgres-messages.ts';
 import type { PostgresConnection } from './connection.ts';
 
-/** Messages of a client that PostgreSQL answers as a whole. */
+/** A batch of client messages that PostgreSQL answers as a unit. */
 export interface SessionRequest {
   readonly messages: readonly PostgresMessage[];
-  /** The place of the request among those of all clients. */
+  /** The request's sequence number across all clients. */
   readonly number: number;
 }
 
-/** An open transaction of a client. */
+/** A client's open transaction. */
 export interface Transaction {
-  /** The statement that has begun it. Null if the transaction cannot be begun again. */
+  /** The statement that started the transaction. Null if the transaction cannot be restarted. */
   readonly begin: string | null;
-  /** Whether it has only read so far, as far as the words of its statements tell. */
+  /** Whether the transaction has only performed reads so far, judging by its SQL text. */
   readonly hasOnlyRead: boolean;
   readonly hasFailed: boolean;
 }
 
 interface Prepared {
-  /** The name of the statement in the session that all clients share. */
+  /** The statement's name in the session that all clients share. */
   readonly name: string;
   readonly sql: string;
   readonly parse: PostgresMessage;
 }
 
-/** The state of one client that a real server would keep in the client's own process. */
+/** The per-client state that a real server would keep in the client's backend process. */
 export class PostgresSession {
   readonly id: number;
   readonly connection: PostgresConnection;
   readonly requests: SessionRequest[] = [];
   readonly channels = new Set<string>();
-  /** The settings that differ from those of the server. */
+  /** The settings that differ from the server's defaults. */
   settings: readonly (readonly [name: string, value: string])[];
   /** Whether the settings may have changed since they were last read from the server. */
   hasChangedSettings = false;
   mayHoldLocks = false;
   transaction: Transaction | null = null;
-  /** Whether the server has rolled back the transaction, to begin it again when the client goes on. */
+  /** Whether the server has rolled back the transaction and will restart it on the client's next request. */
   isSuspended = false;
-  /** The progress of the server at which the first request has last waited for a lock. */
+  /** The value of the server's progress counter when the first queued request last blocked on a lock. */
   waitedAt = -1;
   readonly #prepared = new Map<string, Prepared>();
   #statements = 0;
@@ -53,7 +53,7 @@ export class PostgresSession {
     this.#prepared.clear();
   }
 
-  /** The SQL of the statements that the messages run. */
+  /** The SQL text of each statement that the messages execute. */
   statementsIn(messages: readonly PostgresMessage[]): readonly string[] {
     const parsed = new Map<string, string>();
     return messages.flatMap((each) => {
@@ -67,9 +67,9 @@ export class PostgresSession {
   }
 
   /**
-   * Gives the prepared statements in the messages their names in the shared session. `owners` has the names that exist there, each with the session that
-   * it belongs to. If another session has replaced a statement, it is prepared again. `parsesOfClient` says for each message `Parse` of the result whether
-   * it is from the client.
+   * Rewrites the messages so that prepared statements use their names in the shared session. `owners` maps each existing name to the session that
+   * owns it. If another session has replaced a statement, it is prepared again. For each `Parse` message in the result, `parsesOfClient` indicates
+   * whether it came from the client.
    */
   translated(messages: readonly PostgresMessage[], owners: Map<string, number>) {
     const parsesOfClient: boolean[] = [];

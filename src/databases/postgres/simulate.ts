@@ -6,10 +6,10 @@ import { mountFiles } from './disk.ts';
 import { dataPath, PostgresEngine } from './engine.ts';
 import { PostgresServer } from './server.ts';
 
-/** The engines of this thread that no server uses. */
+/** This thread's unused engines. */
 const idle: PostgresEngine[] = [];
 
-/** Starts a PostgreSQL server on a simulated machine. Resolves when it accepts connections. */
+/** Starts a PostgreSQL server on a simulated machine. Resolves once the server is accepting connections. */
 export async function simulatePostgres(
   machine: SimulatedMachine,
   {

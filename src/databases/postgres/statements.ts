@@ -1,4 +1,4 @@
-/** The part of a statement after comments and spaces. */
+/** Strips leading comments and whitespace from a statement. */
 function bare(sql: string): string {
   return sql.replace(/^(?:\s+|--.*\n|\/\*[\s\S]*?\*\/)+/, '');
 }
@@ -8,14 +8,12 @@ export function copiesFromClient(sql: string): boolean {
   return /^copy\b[\s\S]*\bfrom\s+stdin\b/i.test(bare(sql));
 }
 
-/** Whether the text only begins a transaction. */
+/** Whether the SQL does nothing but begin a transaction. */
 export function beginsTransaction(sql: string): boolean {
   return /^(?:begin|start\s+transaction)\b[^;]*;?\s*$/i.test(bare(sql));
 }
 
-/**
- * Whether the text is one statement that changes nothing and locks nothing, as far as its words tell. Functions that it calls may still write.
- */
+/** Whether the SQL is a single statement that neither writes nor locks anything, judging by its keywords. Functions that it calls may still write. */
 export function onlyReads(sql: string): boolean {
   const statement = bare(sql);
   return (
@@ -26,7 +24,7 @@ export function onlyReads(sql: string): boolean {
   );
 }
 
-/** Whether the text may change settings of the session. */
+/** Whether the SQL may change session settings. */
 export function changesSettings(sql: string): boolean {
   return (
     /\bset\b|\breset\b|set_config|discard/i.test(sql) &&
@@ -34,12 +32,12 @@ export function changesSettings(sql: string): boolean {
   );
 }
 
-/** Whether the text removes all prepared statements of the session. */
+/** Whether the SQL drops all of the session's prepared statements. */
 export function dropsStatements(sql: string): boolean {
   return /\bdiscard\s+(?:all|plans)\b|\bdeallocate\s+(?:prepare\s+)?all\b/i.test(sql);
 }
 
-/** Changes the set of channels that a session listens to, as the text says. Returns whether the session has left one. */
+/** Applies any `listen` and `unlisten` commands in the SQL to a session's channel set. Returns whether there was an `unlisten`. */
 export function listened(sql: string, channels: Set<string>): boolean {
   let hasLeft = false;
   for (const [, un, name = ''] of sql.matchAll(/\b(un)?listen\s+("(?:[^"]|"")+"|[\w$]+|\*)/gi)) {

@@ -10,7 +10,7 @@ import { connectionOf, type OpenConnection } from './socket.ts';
 import { errorNumber, type OpenStream, ProgramExit, Wasi } from './wasi.ts';
 import { type WasmMemory, type WasmModule, webAssembly } from './web-assembly.ts';
 
-/** The functions of machine.c, and those that the compiler adds. */
+/** The functions exported by machine.c, plus those added by the compiler. */
 interface RedisFunctions {
   readonly memory: WasmMemory;
   readonly __stack_pointer: { value: number };
@@ -18,33 +18,33 @@ interface RedisFunctions {
   _initialize(): void;
   __main_argc_argv(count: number, words: number): number;
   malloc(bytes: number): number;
-  /** Does all that can be done now. Returns the microseconds until the next timer. */
+  /** Runs all work that is ready. Returns the time until the next timer, in microseconds. */
   turn(): number;
   terminate(): void;
   run_child(purpose: number): void;
   end_job(job: number, error: number): void;
 }
 
-/** Functions of the operating system that change nothing on a simulated machine, such as those for signals and threads. */
+/** OS functions that are no-ops on a simulated machine, such as those for signals and threads. */
 const harmless = new Set(
   `anetBlock anetCloexec anetDisableTcpNoDelay anetEnableTcpNoDelay anetKeepAlive anetNonBlock anetRecvTimeout anetSendTimeout anetSetSockMarkId
   fchmod flock openlog pthread_mutex_init pthread_mutex_lock pthread_mutex_trylock pthread_mutex_unlock pthread_self pthread_setcancelstate
   pthread_setcanceltype setitimer setrlimit sigaction sigemptyset syslog tzset umask`.split(/\s+/),
 );
 
-/** The process number that Redis sees, for itself and for its child. */
+/** The process ID that Redis sees for both itself and its child. */
 const processNumber = 42;
-/** The exit status of a child that Redis has stopped. */
+/** The exit status of a child process killed by Redis. */
 const stoppedStatus = 255;
-/** The events of Redis's event loop. */
+/** The event flags used by Redis's event loop. */
 const readable = 1;
 const writable = 2;
-/** Limit of open files. Redis lowers its own limit of clients if this one is lower. */
+/** The open file limit. Redis reduces its client limit if this is too low. */
 const mostFiles = 20_000;
 
 let compiled: WasmModule | null = null;
 
-/** The compiled program, which all simulations in this thread share. Throws `not-built` if this package was made without it. */
+/** The compiled program, shared by all simulations on this thread. Throws `not-built` if the package was built without it. */
 function redisProgram(): WasmModule {
   if (compiled !== null) return compiled;
   const file = new URL('../../../dist/databases/redis.wasm', import.meta.url);
@@ -57,23 +57,23 @@ function redisProgram(): WasmModule {
   return compiled;
 }
 
-/** Thrown through the functions of Lua, from `longjmp` to `setjmp`. */
+/** Thrown by `longjmp` to unwind Lua's stack back to `setjmp`. */
 const jump = new Error('a jump of Lua');
 
-/** Redis itself, as the process of a simulated machine. */
+/** The real Redis, running as a process on a simulated machine. */
 export class RedisProcess {
   readonly #machine: SimulatedMachine;
   readonly #sockets: Sockets;
   readonly #wasi: Wasi;
   readonly #redis: RedisFunctions;
-  /** The connections that Redis has not accepted yet, by the descriptor of its listener. */
+  /** Connections that Redis has not yet accepted, keyed by listener descriptor. */
   readonly #arrived = new Map<number, OpenConnection[]>();
   #timer: Timer | null = null;
-  /** The status of the child process, as `waitpid` returns it. Null while it works, or if there is none. */
+  /** The child process's status, as returned by `waitpid`. Null if the child is still running or there is no child. */
   #childStatus: number | null = null;
   #stopChild: () => void = () => undefined;
   #hasEnded = false;
-  /** Called when Redis has ended as it was asked to. */
+  /** Called when Redis exits after being asked to shut down. */
   #ended: (() => void) | null = null;
 
   constructor(machine: SimulatedMachine, sockets: Sockets) {
@@ -85,7 +85,7 @@ export class RedisProcess {
     this.#redis = this.#instance(this.#wasi);
   }
 
-  /** Starts Redis with the given arguments. It serves clients when this function returns. */
+  /** Starts Redis with the given arguments. Redis is ready to serve clients when this method returns. */
   start(words: readonly string[]): void {
     this.#enter(() => {
       this.#redis._initialize();
@@ -99,7 +99,7 @@ export class RedisProcess {
     );
   }
 
-  /** Lets Redis run until it waits for something. */
+  /** Runs Redis until it blocks. */
   #enter(act: () => void): void {
     if (this.#hasEnded) return;
     try {
@@ -114,7 +114,7 @@ export class RedisProcess {
     }
   }
 
-  /** Puts texts into the memory of Redis, and returns the place of a list of their places. */
+  /** Copies strings into Redis's memory and returns the address of an array of pointers to them. */
   #texts(words: readonly string[]): number {
     const places = words.map((word) => {
       const bytes = new TextEncoder().encode(`${word}\0`);
@@ -127,14 +127,14 @@ export class RedisProcess {
     return list;
   }
 
-  /** Makes an instance of the program, with an own memory. */
+  /** Creates an instance of the program with its own memory. */
   #instance(wasi: Wasi): RedisFunctions {
     const program = redisProgram();
     const known: Readonly<Record<string, unknown>> = { ...wasi.calls, ...this.#functions(wasi, () => redis) };
     const imports: Record<string, Record<string, unknown>> = {};
     for (const { module, name } of webAssembly.Module.imports(program)) {
       const refused = (): never => {
-        // The harness knows by this code that the tested system is not to blame.
+        // This error code tells the harness that the system under test is not at fault.
         throw new ChaosError('ERR_NOT_SIMULATED', `Redis needs ${name}, as for replicas, Sentinel and Cluster`);
       };
       imports[module] ??= {};
@@ -145,7 +145,7 @@ export class RedisProcess {
     return redis;
   }
 
-  /** The functions that posix.h, machine.c and ae_select.c declare. */
+  /** The functions declared in posix.h, machine.c and ae_select.c. */
   #functions(wasi: Wasi, redis: () => RedisFunctions) {
     return {
       call_until_jump: (place: number, first: number, second: number) => {
@@ -181,7 +181,7 @@ export class RedisProcess {
         wasi.view.setUint8(text + written, 0);
         return address.port;
       },
-      /** Makes a pipe through which nothing comes. Redis's threads and children would use it for statistics. */
+      /** Creates a dummy pipe that never delivers data. Redis's threads and child processes would use it for statistics. */
       anetPipe: (ends: number) => {
         const pipe: OpenStream = { write: ({ length }) => length, close: () => undefined };
         for (const end of [ends, ends + 4]) wasi.view.setInt32(end, wasi.add(pipe), true);
@@ -226,8 +226,8 @@ export class RedisProcess {
   }
 
   /**
-   * Does what `fork` is for: a child process writes a copy of the data to a file. The child has a copy of the memory, and computes everything at
-   * once. Its calls to the disk follow one after the other, while Redis goes on.
+   * Emulates the `fork` that Redis uses to write a copy of its data to a file. The child gets a copy of the memory and runs to completion
+   * immediately. Its disk calls are then performed one at a time while Redis keeps running.
    */
   #startChild(purpose: number): number {
     const calls: PlannedCall[] = [];
@@ -263,7 +263,7 @@ export class RedisProcess {
     return processNumber;
   }
 
-  /** Makes the calls of a child process. `descriptors` has the descriptors of its files, by those that it has seen. */
+  /** Performs a child process's recorded disk calls. `descriptors` maps the placeholder descriptors that the child saw to the real ones. */
   #perform(
     [next, ...others]: readonly PlannedCall[],
     descriptors: Map<unknown, number>,
@@ -291,14 +291,14 @@ export class RedisProcess {
 
 const pageBytes = 65_536;
 
-/** A call to the disk that a child process will make, and the result that it has assumed. */
+/** A child process's deferred disk call, along with the result that the child was given. */
 interface PlannedCall {
   readonly name: keyof FileCalls;
   readonly given: readonly unknown[];
   readonly result: unknown;
 }
 
-/** Adds the calls to `calls` instead of making them. Returns the results of calls that succeed. */
+/** Records calls in `calls` instead of performing them. Each call returns the result it would have on success. */
 function planned(calls: PlannedCall[]): SimulatedMachine['files']['now'] {
   return (name, ...given) => {
     if (name === 'read' || name === 'status') throw new ChaosError('ENOSYS', 'a child process of Redis only writes');

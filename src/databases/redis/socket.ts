@@ -3,16 +3,16 @@ import type { Address } from '../../base/network.ts';
 import type { Socket } from '../../base/sockets.ts';
 import type { OpenStream } from './wasi.ts';
 
-/** A connection as an open file of a program that never waits for it. */
+/** A connection exposed to a program as a non-blocking open file. */
 export interface OpenConnection extends OpenStream {
   readonly local: Address;
   readonly remote: Address;
-  /** Whether a read returns at once: there are bytes, or the connection has ended. */
+  /** Whether a read would return immediately, because data is available or the connection has closed. */
   readonly canRead: boolean;
   readonly canWrite: boolean;
 }
 
-/** Makes an open file of an accepted socket. `changed` is called when it can be read or written again. */
+/** Wraps an accepted socket as an open file. `changed` is called when it becomes readable or writable. */
 export function connectionOf(socket: Socket, changed: () => void): OpenConnection {
   const received: Uint8Array[] = [];
   let hasEnded = false;
@@ -64,7 +64,7 @@ export function connectionOf(socket: Socket, changed: () => void): OpenConnectio
     },
     close: () => {
       isClosed = true;
-      // A kernel still sends what was written before a socket was closed.
+      // Like a real kernel, still send any data written before the socket was closed.
       if (failure !== null) return;
       if (socket.bufferedBytes > 0) socket.end();
       else socket.close();

@@ -5,7 +5,7 @@ import type { FileSystem } from '../../base/file-system.ts';
 import type { Random } from '../../base/random.ts';
 import type { WasmMemory } from './web-assembly.ts';
 
-/** The parts of a simulated machine that a program in WebAssembly uses. */
+/** The parts of a simulated machine that a WebAssembly program uses. */
 export interface WasiMachine {
   readonly clock: Pick<Clock, 'nowNs' | 'wallMs'>;
   readonly files: Pick<FileSystem, 'now'>;
@@ -14,20 +14,20 @@ export interface WasiMachine {
   readonly print: (line: string) => void;
 }
 
-/** An open file, directory or connection. A method that is missing fails with `EINVAL`. */
+/** An open file, directory or connection. Operations that the stream does not implement fail with `EINVAL`. */
 export interface OpenStream {
-  /** Returns no bytes at the end. */
+  /** Returns an empty array at end of file. */
   read?(length: number): Uint8Array;
-  /** Returns the number of bytes that were written. */
+  /** Returns the number of bytes written. */
   write?(bytes: Uint8Array): number;
-  /** Moves to a position from the beginning (0), from the present one (1) or from the end (2). Returns the new one. */
+  /** Seeks relative to the start (0), the current position (1) or the end (2). Returns the new position. */
   seek?(offset: number, from: number): number;
   /** The file descriptor on the simulated disk. */
   readonly fd?: number;
   close(): void;
 }
 
-/** Thrown through the code of a program that ends itself. */
+/** Thrown to unwind the program's stack when it exits. */
 export class ProgramExit extends Error {
   override readonly name = 'ProgramExit';
   readonly status: number;
@@ -38,7 +38,7 @@ export class ProgramExit extends Error {
   }
 }
 
-/** The numbers of errors in WASI. */
+/** WASI error numbers. */
 const errorNumbers: Readonly<Record<string, number>> = {
   ...{ EACCES: 2, EAGAIN: 6, EBADF: 8, ECONNRESET: 15, EEXIST: 20, EINVAL: 28, EIO: 29, EISDIR: 31, ENOENT: 44 },
   ...{ ENOSPC: 51, ENOSYS: 52, ENOTDIR: 54, ENOTEMPTY: 55, EPIPE: 64 },
@@ -49,18 +49,18 @@ export function errorNumber(error: unknown): number {
   return errorNumbers[error.code] ?? present(errorNumbers['EIO'], 'EIO has a number');
 }
 
-/** The root directory, from which the C library opens all others. */
+/** The root directory's descriptor. The C library opens all paths relative to it. */
 const rootFd = 3;
 const fileTypes = { directory: 3, file: 4, characters: 2 } as const;
 const flags = { create: 1, exclusive: 4, truncate: 8, append: 1, sync: 0x12, read: 2n, write: 0x40n } as const;
 
 type SystemCall = (...given: never[]) => number;
 
-/** The system calls of one program in WebAssembly, in the form of WASI (`wasi_snapshot_preview1`), on a simulated machine. */
+/** Implements the WASI system calls (`wasi_snapshot_preview1`) for one WebAssembly program on a simulated machine. */
 export class Wasi {
-  /** Open files by their descriptors. */
+  /** Open files, keyed by descriptor. */
   readonly open = new Map<number, OpenStream>();
-  /** The last error of the disk. It tells the harness that a fault of the disk has ended the program. */
+  /** The most recent disk error. It tells the harness that a disk fault caused the program to exit. */
   diskError: Error | null = null;
   readonly #machine: WasiMachine;
   #memory: WasmMemory | null = null;
@@ -73,12 +73,12 @@ export class Wasi {
     for (const fd of [0, 1, 2]) this.open.set(fd, output);
   }
 
-  /** The memory of the program. It is set before the program runs. */
+  /** The program's memory. Must be set before the program runs. */
   set memory(memory: WasmMemory) {
     this.#memory = memory;
   }
 
-  /** The present memory. It must be asked for again after each call into the program, because the memory may have grown. */
+  /** A view of the program's current memory. Do not keep it across calls into the program, because the memory may grow. */
   get view(): DataView {
     const { buffer } = present(this.#memory, 'the program has its memory');
     if (this.#view.buffer !== buffer) this.#view = new DataView(buffer);
@@ -89,7 +89,7 @@ export class Wasi {
     return new Uint8Array(this.view.buffer, at, length);
   }
 
-  /** Adds an open file, and returns its descriptor: the lowest one that is free. */
+  /** Adds an open file at the lowest free descriptor and returns that descriptor. */
   add(stream: OpenStream): number {
     let fd = rootFd + 1;
     while (this.open.has(fd)) fd += 1;
@@ -97,7 +97,7 @@ export class Wasi {
     return fd;
   }
 
-  /** Calls `act`, and returns 0 or the number of its error. */
+  /** Calls `act`. Returns 0 on success, or the error number on failure. */
   attempt(act: () => void): number {
     try {
       act();
@@ -209,7 +209,7 @@ export class Wasi {
     return `/${new TextDecoder().decode(this.bytes(at, length))}`.replace(/\/\.?(?=\/|$)/g, '') || '/';
   }
 
-  /** The place and the length of one piece of memory in a list of them. */
+  /** The address and length of one buffer in an iovec array. */
   #piece(pieces: number, number: number): readonly [at: number, length: number] {
     return [this.view.getUint32(pieces + number * 8, true), this.view.getUint32(pieces + number * 8 + 4, true)];
   }

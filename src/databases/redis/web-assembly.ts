@@ -1,4 +1,4 @@
-/** The parts of the global object `WebAssembly` that are used here. The types of Node.js do not have it. */
+/** The parts of the global `WebAssembly` object used here. Node.js's type definitions do not declare it. */
 interface WebAssemblyObject {
   readonly Module: {
     new (bytes: Uint8Array): WasmModule;
@@ -10,13 +10,13 @@ interface WebAssemblyObject {
   ) => { readonly exports: unknown };
 }
 
-/** A compiled program. Each instance of it has a memory of its own. */
+/** A compiled program. Each instance has its own memory. */
 export interface WasmModule {
   readonly [Symbol.toStringTag]?: 'WebAssembly.Module';
 }
 
 export interface WasmMemory {
-  /** Replaced by a larger one when the memory grows. */
+  /** Replaced by a larger buffer when the memory grows. */
   readonly buffer: ArrayBuffer;
   grow(pages: number): number;
 }

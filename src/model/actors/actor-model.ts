@@ -18,7 +18,7 @@ export class ActorModel<Local, Message, Input, Past> implements Model<SystemStat
   readonly #store: ComponentStore;
   readonly #transitions: ActorTransitions<Local, Message, Input, Past>;
   readonly #network: ModelNetwork;
-  /** The index of the first message in a state's list of numbers. */
+  /** The index of the first message in a state array. */
   readonly #start: number;
   readonly #hash: StateHash<Local, Message, Input, Past>;
   readonly #words: SystemWords<Local, Message, Input, Past>;
@@ -26,8 +26,8 @@ export class ActorModel<Local, Message, Input, Past> implements Model<SystemStat
   #view: SystemView<Local, Past> | null = null;
 
   /**
-   * `memory` is the memory in which another model of the same system stores the parts of its states. If it is given, both models give equal parts the
-   * same numbers.
+   * `memory` is the component store memory of another model of the same system. If it is provided, both models assign the same IDs to equal state
+   * parts.
    */
   constructor(system: ActorSystem<Local, Message, Input, Past>, memory?: ComponentMemory) {
     assert(system.inputs.length <= 30, 'each input has a bit');
@@ -101,7 +101,7 @@ export class ActorModel<Local, Message, Input, Past> implements Model<SystemStat
   #delivered(state: SystemState, envelope: number): SystemState | null {
     const { to } = this.envelope(envelope);
     const outcome = this.#transitions.deliver(this.#nodeOf(state, to), envelope);
-    // On an ordered network, a message without effect is removed too, because the next message of its channel can only be delivered after it.
+    // An ordered network removes a message even if it has no effect. Otherwise it would block the next message in its channel.
     if (outcome === null && this.#system.network !== 'ordered') return null;
     const words = state.slice();
     this.#network.deliver(words, this.#start, envelope);
@@ -109,14 +109,17 @@ export class ActorModel<Local, Message, Input, Past> implements Model<SystemStat
     return words;
   }
 
-  /** Applies the effect of an event on an actor to `words`, the numbers of the next state. */
+  /** Applies an actor's outcome to `words`, the encoded next state. */
   #apply(words: number[], id: number, { node, sent, observed }: ActorOutcome): void {
     words[place.nodes + id] = node;
     for (const envelope of sent) this.#network.send(words, this.#start, envelope);
     if (observed !== 0) words[place.past] = this.#transitions.observe(words[place.past] as number, id, observed);
   }
 
-  /** Whether an actor may get this input: no actor has got it yet, it is meant for this actor, and the input before it was given. */
+  /**
+   * Whether an actor may receive this input. The input must be unused and intended for this actor, and its predecessor must already have been
+   * delivered.
+   */
   #mayBeGiven(state: SystemState, id: number, input: number): boolean {
     const { to, after } = present(this.#system.inputs[input], 'the input is known');
     const given = state[place.inputs] as number;
@@ -140,7 +143,7 @@ export class ActorModel<Local, Message, Input, Past> implements Model<SystemStat
     return words;
   }
 
-  /** The state in the form that properties get. */
+  /** Returns the view of a state that is passed to properties. */
   view(state: SystemState): SystemView<Local, Past> {
     if (state === this.#viewed && this.#view !== null) return this.#view;
     const nodes = this.#system.names.map((_, id) => this.#transitions.node(state[place.nodes + id] as number));
@@ -150,7 +153,7 @@ export class ActorModel<Local, Message, Input, Past> implements Model<SystemStat
     return this.#view;
   }
 
-  /** The message with this number. */
+  /** Returns the message with the given ID. */
   envelope(id: number): Envelope<Message> {
     return this.#transitions.envelope(id);
   }

@@ -6,15 +6,14 @@ import { hashPlain } from '../plain-hash.ts';
 import { plainBytes, plainOfBytes } from '../plain-values.ts';
 
 /**
- * The parts of states: local states, messages on the network, and histories. Each is stored once and has a number
- * from 1 on, and a state is a list of these numbers (Holzmann's collapse compression in SPIN). All threads share the
- * store and its numbers. Reading it needs no lock. Adding does, which is rare: there are thousands of times fewer
- * parts than states.
+ * Stores the parts that make up states: local states, in-flight messages and histories. Each part is stored once under a one-based ID, and a state is
+ * a list of these IDs (Holzmann's collapse compression in SPIN). All threads share the store and its IDs. Reads are lock-free. Inserts take a lock,
+ * but they are rare because states outnumber parts by thousands to one.
  *
- * Parts are compared by the 64-bit hashes of their contents. The fingerprints of states are sums of the same hashes,
- * so comparing contents would make no search more exact.
+ * Parts are compared by their 64-bit content hashes. State fingerprints are sums of the same hashes, so comparing the contents would not make a
+ * search any more accurate.
  *
- * The store reserves memory for the greatest number of parts. The operating system provides it only as it is used.
+ * The store reserves enough memory for the maximum number of parts. The operating system commits that memory only as it is used.
  */
 export class ComponentStore {
   readonly #memory: ComponentMemory;
@@ -26,8 +25,8 @@ export class ComponentStore {
   #values: unknown[] = [];
   #kept = 0;
   /**
-   * The index of the parts while only one thread uses the store. It is faster than the shared index. Null once another thread uses the store, or once
-   * there are many parts.
+   * A private index of the parts, which is faster than the shared index. It becomes null once a second thread uses the store or the store grows
+   * large.
    */
   #own: PairTable | null = null;
 
@@ -50,7 +49,7 @@ export class ComponentStore {
     return store;
   }
 
-  /** The memory of this store, from which another thread can make a store with the same parts. */
+  /** The store's shared memory. Another thread can use it to create a store with the same parts. */
   get memory(): ComponentMemory {
     this.#publish();
     return this.#memory;
@@ -60,7 +59,7 @@ export class ComponentStore {
     return Atomics.load(this.#control, control.count);
   }
 
-  /** The number of a part. A part that is new gets the next free number. */
+  /** Returns a part's ID. A new part is assigned the next free ID. */
   idOf(value: unknown): number {
     hashPlain(value, this.#hash);
     const high = this.#hash[0] as number;
@@ -71,7 +70,7 @@ export class ComponentStore {
     const bytes = this.#own === null ? plainBytes(value) : null;
     this.#lock();
     try {
-      // Another thread may have added the same part before this thread got the lock.
+      // Another thread may have added the same part before this thread acquired the lock.
       const id = this.#find(high, low) || this.#add(bytes, high, low);
       this.#keep(id, value);
       return id;
@@ -80,20 +79,20 @@ export class ComponentStore {
     }
   }
 
-  /** The part with this number. Callers must not change it. */
+  /** Returns the part with the given ID. Callers must not modify it. */
   value(id: number): unknown {
     const known = this.#values[id];
     if (known !== undefined) return known;
     const at = recordWords * id;
     const offset = this.#records[at + record.offset] as number;
     const length = this.#records[at + record.length] as number;
-    // The bytes are copied, because text decoders refuse shared memory.
+    // Copy the bytes, because text decoders reject shared memory.
     const value = plainOfBytes(this.#bytes.slice(offset, offset + length));
     this.#keep(id, value);
     return value;
   }
 
-  /** The high half of the hash of a part's content. It is the same in every run. */
+  /** The high half of a part's content hash. It is stable across runs. */
   high(id: number): number {
     return this.#records[recordWords * id + record.high] as number;
   }
@@ -131,7 +130,7 @@ export class ComponentStore {
     this.#records[recordWords * id + record.length] = bytes.length;
     let slot = this.low(id) & (indexSlots - 1);
     while (this.#index[slot] !== 0) slot = (slot + 1) & (indexSlots - 1);
-    // The number of the part is written last, because other threads read the index without the lock, and must find only complete parts.
+    // Write the part's ID last. Other threads read the index without locking and must never see an incomplete part.
     Atomics.store(this.#index, slot, id);
   }
 
@@ -171,12 +170,12 @@ export interface ComponentMemory {
 const mostParts = 2 ** 22;
 const indexSlots = 2 ** 23;
 const mostBytes = 2 ** 30;
-/**
- * The maximum number of decoded parts that a thread keeps. Beyond this number, the thread forgets all of them, and decodes each part again when it
- * needs it.
- */
+/** The maximum number of decoded parts that a thread caches. Past this limit, the thread clears its cache and decodes parts again on demand. */
 const mostKept = 300_000;
-/** The maximum number of parts in a store that only one thread uses. It is small enough to move all parts to shared memory in less than a second. */
+/**
+ * The maximum number of parts that a store keeps private to one thread. It is small enough that moving them all to shared memory takes less than a
+ * second.
+ */
 const mostUnpublished = 10_000;
 
 const control = { lock: 0, count: 1, used: 2 } as const;

@@ -1,23 +1,22 @@
 import type { NetworkKind } from './actor.ts';
 
 /**
- * The messages on the network, as numbers at the end of a state's words. Unordered networks keep them sorted. An
- * ordered network keeps the messages of a channel (from one actor to another) in the order in which they were sent,
- * and sorts the channels.
+ * The in-flight messages, stored as IDs at the end of a state array. Unordered networks keep the IDs sorted. An ordered network sorts them by channel
+ * (a sender-receiver pair) and preserves send order within each channel.
  */
 export interface ModelNetwork {
   /**
-   * Puts a message on the network. `words` are the numbers of a new state, which this method changes, like `deliver` and `lose`. The numbers of the
-   * messages begin at the index `start`.
+   * Puts a message on the network. Like `deliver` and `lose`, this modifies the new state's array, `words`, in place. The message IDs begin at index
+   * `start`.
    */
   send(words: number[], start: number, envelope: number): void;
   deliver(words: number[], start: number, envelope: number): void;
   lose(words: number[], start: number, envelope: number): void;
-  /** Whether the message at the index `at` may be delivered or lost next. Of several equal messages, only the first may. */
+  /** Whether the message at index `at` may be delivered or lost next. Among identical messages, only the first is eligible. */
   mayLeave(words: readonly number[], start: number, at: number): boolean;
 }
 
-/** Makes a network of this kind. `channelOf` returns the number of a message's channel. */
+/** Creates a network of the given kind. `channelOf` returns a message's channel number. */
 export function networkOf(kind: NetworkKind, channelOf: (envelope: number) => number): ModelNetwork {
   switch (kind) {
     case 'unordered-nonduplicating':
@@ -46,8 +45,8 @@ function insertSorted(words: number[], start: number, envelope: number): void {
 }
 
 /**
- * Puts a message on a duplicating network, unless an equal one is there. One copy is enough, because such a network may
- * deliver it any number of times.
+ * Puts a message on a duplicating network unless an identical message is already in flight. One copy is enough, because the network may deliver it
+ * any number of times.
  */
 function insertOnce(words: number[], start: number, envelope: number): void {
   if (words.indexOf(envelope, start) < 0) insertSorted(words, start, envelope);

@@ -4,26 +4,25 @@ import type { ComponentStore } from './component-store.ts';
 import type { Permutations } from './symmetry.ts';
 
 /**
- * A state of a system of actors: the number of crashes so far, the given inputs (a bit each), and the numbers of its
- * parts (component-store.ts), which are the history, each actor, and each message on the network.
+ * The state of an actor system. It holds the crash count, a bitmask of the inputs delivered so far, and the part IDs (component-store.ts) of the
+ * history, each actor and each in-flight message.
  */
 export type SystemState = readonly number[];
 export const place = { crashes: 0, inputs: 1, past: 2, nodes: 3 } as const;
 
 /**
- * Computes the fingerprint of a state from the hashes of its parts' contents, so it is the same in every run. The
- * hashes are added up, so the order of messages does not matter. With symmetry, the fingerprint is the least over all
- * permutations of the actors.
+ * Computes a state's fingerprint from the content hashes of its parts, so fingerprints are stable across runs. The hashes are summed, so message
+ * order does not matter. With symmetry reduction, the fingerprint is the minimum over all permutations of the actors.
  */
 export class StateHash<Local, Message, Input, Past> {
   readonly #store: ComponentStore;
   readonly #permutations: Permutations<Local, Message, Input, Past> | null;
   readonly #start: number;
   readonly #channelOf: ((envelope: number) => number) | null;
-  /** For each permutation of the actors, the two halves of the sum of hashes. */
+  /** The high and low halves of the hash sum for each permutation of the actors. */
   readonly #sums: Int32Array;
 
-  /** `start` is the index of the first message in a state. `channelOf` returns the channel of a message. It is null if the network is unordered. */
+  /** `start` is the index of the first message in a state. `channelOf` returns a message's channel, and is null for unordered networks. */
   constructor(
     store: ComponentStore,
     permutations: Permutations<Local, Message, Input, Past> | null,
@@ -85,8 +84,8 @@ export class StateHash<Local, Message, Input, Past> {
   }
 
   /**
-   * The number of messages before this one in its channel. The fingerprint of a state contains it, and so depends on the order of the messages in a
-   * channel.
+   * Returns the number of messages ahead of this one in its channel. Mixing this count into the fingerprint makes it sensitive to message order
+   * within a channel.
    */
   #queued(state: SystemState, at: number): number {
     const channelOf = this.#channelOf;
@@ -98,7 +97,7 @@ export class StateHash<Local, Message, Input, Past> {
   }
 }
 
-/** Combines the hash of a message with `queued`, the number of messages before it in its channel. */
+/** Combines a message's hash with `queued`, the number of messages ahead of it in its channel. */
 function moved(hash: number, queued: number): number {
   return queued === 0 ? hash : mixBits(hash + Math.imul(queued, 0x9e3779b1));
 }

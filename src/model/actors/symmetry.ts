@@ -5,18 +5,17 @@ import type { ComponentStore } from './component-store.ts';
 import type { Envelope } from './transitions.ts';
 
 /**
- * Symmetry reduction: of all states that differ only by a permutation of the actors, the search visits one.
+ * Symmetry reduction: the search visits only one of the states that differ by a permutation of the actors.
  *
- * A permutation renames the actors everywhere: in local states, in messages, and in the history. If the actors behave
- * alike, a renamed state has the renamed successors of the original one. A property that names no actor holds in both
- * or in neither. So one state stands for all of its renamings. (Clarke, Emerson, Jha, Sistla: Symmetry Reductions in
- * Model Checking, 1998.)
+ * A permutation renames the actors everywhere: in local states, in messages and in the history. If the actors behave identically, the successors of a
+ * renamed state are the renamed successors of the original. A property that refers to no specific actor holds in both states or in neither, so one
+ * state can represent all of its renamings. (Clarke, Emerson, Jha, Sistla: Symmetry Reductions in Model Checking, 1998.)
  *
- * The search does not change states. It takes the least fingerprint over all permutations as the fingerprint of a
- * state, so renamings share one. Therefore the paths that it finds are real: no step needs a renaming.
+ * The search never rewrites states. Instead, it defines a state's fingerprint as the minimum over all permutations, so all renamings share one
+ * fingerprint. The paths it finds are therefore real executions: no step requires a renaming.
  *
- * This is sound if the actors are alike, `ActorSymmetry` renames everything that names an actor, and no property
- * names one. The tests compare reduced searches with unreduced ones.
+ * The reduction is sound if the actors behave identically, `ActorSymmetry` renames every reference to an actor, and no property refers to a specific
+ * actor. The tests compare reduced searches with unreduced ones.
  */
 export class Permutations<Local, Message, Input, Past> {
   readonly #store: ComponentStore;
@@ -40,12 +39,12 @@ export class Permutations<Local, Message, Input, Past> {
     this.#hashes = new Int32Array(2 * this.count * partsAtFirst);
   }
 
-  /** The number of permutations. The first is the identity. */
+  /** The number of permutations. Permutation 0 is the identity. */
   get count(): number {
     return this.#permutations.length;
   }
 
-  /** The inputs that were given, as they are after each permutation of the actors. Each number has one bit for each input. */
+  /** Applies each permutation of the actors to `given`, the bitmask of delivered inputs. Returns one bitmask per permutation. */
   inputs(given: number): readonly number[] {
     const known = this.#inputs.get(given);
     if (known !== undefined) return known;
@@ -56,14 +55,14 @@ export class Permutations<Local, Message, Input, Past> {
     return renamed;
   }
 
-  /** The index in `hashes` at which the hashes of a part begin. There are two numbers for each permutation: the halves of a hash. */
+  /** Returns the offset of a part's hashes in `hashes`. Each permutation occupies two slots, one for each half of its hash. */
   hashesOf(part: number): number {
     const at = 2 * this.count * part;
     if (this.#isKnown[part] !== 1) this.#renameAll(part, at);
     return at;
   }
 
-  /** The hashes of all parts under all permutations. `hashesOf` may replace this array, so read it after each call of `hashesOf`. */
+  /** The hashes of all parts under all permutations. `hashesOf` may reallocate this array, so read it again after each call. */
   get hashes(): Int32Array {
     return this.#hashes;
   }
@@ -86,7 +85,7 @@ export class Permutations<Local, Message, Input, Past> {
     this.#isKnown = isKnown;
   }
 
-  /** Renames the actors in a part of a state. The fields of the part tell whether it is a message, a history, or the state of an actor. */
+  /** Renames the actors in one part of a state. The part's fields determine whether it is a message, a history or an actor state. */
   #renamed(part: unknown, permutation: readonly number[]): unknown {
     const symmetry = this.#symmetry;
     const value = part as Envelope<Message> | { readonly past: Past } | ActorView<Local>;
@@ -105,8 +104,8 @@ export class Permutations<Local, Message, Input, Past> {
 const partsAtFirst = 4096;
 
 /**
- * For each input, the index of the input that it becomes under a permutation of the actors. An input to any actor stays the same. Equal inputs keep
- * their order, so that two of them never become one.
+ * Maps each input's index to the index it has after permuting the actors. An input addressed to any actor maps to itself. Identical inputs keep their
+ * relative order, so no two map to the same index.
  */
 function inputPlaces<Local, Message, Input, Past>(
   { inputs }: ActorSystem<Local, Message, Input, Past>,
@@ -122,7 +121,7 @@ function inputPlaces<Local, Message, Input, Past>(
   });
 }
 
-/** All orders of `items`, the given one first. */
+/** Returns all permutations of `items`, starting with the original order. */
 function permutationsOf(items: readonly number[]): number[][] {
   if (items.length === 0) return [[]];
   return items.flatMap((first) =>

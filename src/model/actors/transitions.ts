@@ -11,32 +11,31 @@ export interface Envelope<Message> {
 }
 
 /**
- * The effect of an event on an actor: its new state, the messages that it sends, and its observations for the
- * history, all as numbers of parts.
+ * The effect of an event on an actor: its new state, the messages it sends, and its observations for the history. All three are stored as part IDs.
  */
 export interface ActorOutcome {
   readonly node: number;
   readonly sent: readonly number[];
-  /** The number under which the store keeps the list of observations. 0 if there are none. */
+  /** The part ID of the observation list, or 0 if there are no observations. */
   readonly observed: number;
 }
 
-/** The events that an actor's own state allows. */
+/** The events enabled by an actor's local state. */
 export interface Prospects {
   readonly up: boolean;
-  /** The time-outs, choices and restarts that are possible for the actor. */
+  /** The actor's enabled timeouts, choices and restarts. */
   readonly events: readonly ActorEvent[];
-  /** The ways in which the actor may crash. They are possible only while the system has had fewer crashes than its limit. */
+  /** The ways the actor can crash. They are enabled only while the system is below its crash limit. */
   readonly crashes: readonly ActorEvent[];
 }
 
-/** The kinds of events other than messages. */
+/** The kinds of non-message events. */
 const eventKinds = ['timeout', 'crash', 'input', 'choice', 'recover'] as const;
 type EventKind = (typeof eventKinds)[number];
 
 /**
- * An action of the model: the network delivers or drops the message with the number `envelope`, or an event happens to an actor. `words` is the
- * actor's own description of the event.
+ * A model action: either the network delivers or drops the message with ID `envelope`, or an event occurs at an actor. `words` is the actor's own
+ * description of the event.
  */
 export type ActorAction =
   | { readonly kind: 'deliver'; readonly envelope: number }
@@ -51,8 +50,8 @@ export interface ActorEvent {
 }
 
 /**
- * Calls the actors, and remembers the result of each event for each state of an actor. Most states of the system
- * combine known states of actors, so most results are known.
+ * Calls the actors and memoizes the result for each combination of actor state and event. Most system states are combinations of known actor states,
+ * so most lookups hit the cache.
  */
 export class ActorTransitions<Local, Message, Input, Past> {
   readonly #system: ActorSystem<Local, Message, Input, Past>;
@@ -77,9 +76,9 @@ export class ActorTransitions<Local, Message, Input, Past> {
     return known === 0 ? this.#keep(node, envelope, this.#receive(node, envelope)) : this.#recalled(known);
   }
 
-  /** The effect of an event other than a message. `which` is the index of the timer, input, choice or crash. */
+  /** The effect of a non-message event. `which` is the index of the timer, input, choice or crash. */
   happen(node: number, kind: EventKind, which: number): ActorOutcome | null {
-    // The numbers of events are negative, because positive numbers belong to messages.
+    // Event IDs are negative, because positive IDs are used for messages.
     const event = -1 - (which * 8 + eventKinds.indexOf(kind));
     const known = this.#known.get(node, event);
     return known === 0 ? this.#keep(node, event, this.#work(node, kind, which)) : this.#recalled(known);
@@ -110,8 +109,8 @@ export class ActorTransitions<Local, Message, Input, Past> {
   }
 
   /**
-   * Adds observations of an actor to a history. `past` is the number of the history, `observed` is that of the list of observations, and the result
-   * is that of the new history.
+   * Adds an actor's observations to a history and returns the new history's ID. `past` is the current history's ID, and `observed` is the observation
+   * list's ID.
    */
   observe(past: number, id: number, observed: number): number {
     const key = observed * this.#system.names.length + id;
@@ -175,10 +174,7 @@ export class ActorTransitions<Local, Message, Input, Past> {
     return changes ? outcome : null;
   }
 
-  /**
-   * Converts an actor's reaction to numbers of parts. `node` is the number of the actor's state before the event. It is also the number of the new
-   * state if the event has not changed the state.
-   */
+  /** Converts an actor's reaction to part IDs. `node` is the ID of the actor's state before the event, and is reused if the state is unchanged. */
   #outcome(
     before: Omit<ActorView<Local>, 'local'>,
     { local, commands }: Reaction<Local, Message>,
@@ -226,5 +222,7 @@ export class ActorTransitions<Local, Message, Input, Past> {
   }
 }
 
-/** The maximum number of results that a thread remembers. It then forgets all, which keeps its memory within some hundred megabytes. */
+/**
+ * The maximum number of results that a thread caches. Past this limit, the thread clears its cache, which caps memory use at a few hundred megabytes.
+ */
 const mostRemembered = 2_000_000;

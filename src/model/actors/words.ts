@@ -4,7 +4,7 @@ import type { MessageOnTheWay, StateView } from '../state-view.ts';
 import type { ActorSystem, SystemView } from './actor.ts';
 import type { ActorAction, ActorTransitions, Envelope } from './transitions.ts';
 
-/** Describes the states and actions of a system of actors in words. */
+/** Produces human-readable descriptions of an actor system's states and actions. */
 export class SystemWords<Local, Message, Input, Past> {
   readonly #system: ActorSystem<Local, Message, Input, Past>;
   readonly #transitions: ActorTransitions<Local, Message, Input, Past>;

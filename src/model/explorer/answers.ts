@@ -5,12 +5,12 @@ import { sequenceDiagram } from '../sequence-diagram.ts';
 import type { ActionAnswer, PlaceAnswer } from './api.ts';
 import { changesBetween, showState } from './shown-state.ts';
 
-/** The maximum number of states in a path that the server accepts. The limit is necessary because each answer replays the whole path. */
+/** The maximum path length that the server accepts, in states. The limit is needed because every request replays the whole path. */
 const mostStates = 1000;
 
 /**
- * The state at the end of a path of fingerprints, and everything that the page shows of it. Without fingerprints, the
- * initial state. Throws a ChaosError: `bad-path` for malformed text, `no-such-path` if the model has no such path.
+ * Follows a path of fingerprints and returns everything the page shows about its final state. An empty path selects the initial state. Throws a
+ * ChaosError with code `bad-path` if the path is malformed, or `no-such-path` if the model has no such path.
  */
 export function placeAt<State, Action>(model: Model<State, Action>, fingerprints: readonly string[]): PlaceAnswer {
   for (const text of fingerprints) checkFingerprint(text);
@@ -103,7 +103,7 @@ function shortWords({ kind, label, message }: DiagramStep, lifelines: readonly s
   return `${kind === 'drop' ? 'lost, ' : ''}from ${lifelines[message.from]}: ${label}`;
 }
 
-/** The answer that lets the user choose among several initial states. */
+/** Builds a response that lets the user choose among several initial states. */
 function nowhere<State, Action>(model: Model<State, Action>, initials: readonly State[]): PlaceAnswer {
   return {
     path: [],

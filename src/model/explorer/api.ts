@@ -1,22 +1,22 @@
 import type { DiagramStep, Expectation } from '../model.ts';
 import type { ShownState } from './shown-state.ts';
 
-/** The answer to `/api/state/…`: a state of a model, the path to it, and the actions that are possible there. */
+/** The response to `/api/state/…`: a model state, the path to it, and the actions enabled in it. */
 export interface PlaceAnswer {
-  /** The steps of the path, from the initial state on. Empty if the model has several initial states and the user has chosen none. */
+  /** The steps of the path, starting with the initial state. Empty if the model has several initial states and the user has not chosen one. */
   readonly path: readonly StepAnswer[];
-  /** The state at the end of the path. Null if the user has chosen no initial state yet. */
+  /** The state at the end of the path. Null if the user has not chosen an initial state yet. */
   readonly state: ShownState | null;
   /** The state before the last step. */
   readonly before: ShownState | null;
-  /** The changes of the last step, in words. */
+  /** Descriptions of what the last step changed. */
   readonly changes: readonly string[];
   readonly withinBoundary: boolean;
   readonly actions: readonly ActionAnswer[];
   /** The number of actions that would change nothing. */
   readonly idle: number;
   readonly properties: readonly PropertyHere[];
-  /** An SVG document; null if the model has no lifelines, or nothing has happened yet. */
+  /** The sequence diagram as an SVG document. Null if the model has no lifelines or the path has no steps yet. */
   readonly diagram: string | null;
 }
 
@@ -27,18 +27,18 @@ export interface StepAnswer {
 
 export interface ActionAnswer {
   readonly words: string;
-  /** The description of the action without the name of its lifeline. */
+  /** The action's description without the lifeline name. */
   readonly short: string;
   /** The fingerprint of the next state. */
   readonly fingerprint: string;
   /** Other actions that lead to the same state. A path of fingerprints cannot distinguish them. */
   readonly same: readonly string[];
-  /** The index of the lifeline on which the action happens. Null in a model without lifelines. */
+  /** The index of the lifeline on which the action occurs. Null if the model has no lifelines. */
   readonly lifeline: number | null;
-  /** The kind of action. Null in a model without lifelines. */
+  /** The kind of action. Null if the model has no lifelines. */
   readonly kind: DiagramStep['kind'] | null;
   readonly withinBoundary: boolean;
-  /** The index in the path of an earlier state that equals the next state. Null if there is none. */
+  /** If the action leads back to a state already on the path, that state's index. Otherwise null. */
   readonly backTo: number | null;
 }
 
@@ -46,25 +46,28 @@ export interface PropertyHere {
   readonly name: string;
   readonly expectation: Expectation;
   readonly holds: boolean;
-  /** The index of the first state of the path in which an `always` property fails, or another property holds. */
+  /**
+   * The index of the first state on the path that decides the property. An `always` property is decided when it fails, and any other property when it
+   * holds.
+   */
   readonly decidedAt: number | null;
 }
 
-/** The answer to `/api/model`. */
+/** The response to `/api/model`. */
 export interface ModelAnswer {
   readonly name: string;
-  /** The command that explores the same model again. */
+  /** The command that reopens this model in the explorer. */
   readonly command: string;
   readonly lifelines: readonly string[];
 }
 
 /**
- * `done`: every state was searched. `failed`: the model threw an error. `depth`, `time` and `memory` name the limit
- * that ended the search.
+ * The status of the background search. `done` means that every state was searched, and `failed` that the model threw an error. `depth`, `time` and
+ * `memory` name the limit that stopped the search.
  */
 export type SearchStatus = 'searching' | 'done' | 'depth' | 'time' | 'memory' | 'failed';
 
-/** The answer to `/api/search`: the findings of the background search so far. */
+/** The response to `/api/search`: what the background search has found so far. */
 export interface SearchAnswer {
   readonly status: SearchStatus;
   readonly words: string;
@@ -72,7 +75,7 @@ export interface SearchAnswer {
   readonly unique: number;
   readonly depth: number;
   readonly seconds: number;
-  /** The results for all properties, in the order of the model. */
+  /** One result per property, in the order the model declares them. */
   readonly properties: readonly PropertyFound[];
 }
 
@@ -80,6 +83,6 @@ export interface PropertyFound {
   readonly name: string;
   readonly expectation: Expectation;
   readonly words: string;
-  /** The fingerprints of the shortest path that decides the property. Null if there is none yet. */
+  /** The fingerprints along the shortest path that decides the property. Null if no such path has been found yet. */
   readonly path: readonly string[] | null;
 }

@@ -18,23 +18,25 @@ export interface SearchBounds {
 
 export interface SearchReport extends SearchProgress {
   readonly status: SearchStatus;
-  /** The error of the model; null if there is none. */
+  /** The message of the error thrown by the model, or null if there was none. */
   readonly failure: string | null;
   readonly elapsedMs: number;
-  /** The search has visited all paths of up to this many states. */
+  /** The path length, in states, up to which the search has visited every path. */
   readonly completeDepth: number;
-  /** For each property, by index, the fingerprints of the shortest path that decides it. Null if there is none yet. */
+  /**
+   * The fingerprints along the shortest path that decides each property, indexed by property. An entry is null if no such path has been found yet.
+   */
   readonly paths: readonly (readonly string[] | null)[];
 }
 
-/** The duration of one slice of the search, in milliseconds. The page's requests wait at most this long. */
+/** The length of one time slice of the search, in milliseconds. Requests from the page wait at most this long. */
 const sliceMs = 12;
-/** The number of states that the search expands between two readings of the clock. */
+/** The number of states to expand between clock checks. */
 const statesPerLook = 16;
 
 /**
- * A breadth-first search in short slices, so that the same thread can answer the page. It does not stop at a
- * counterexample, because the page wants an example for each property.
+ * A breadth-first search that runs in short time slices, so that the same thread can serve the page's requests. It continues past a counterexample,
+ * because the page needs an example for every property.
  */
 export class BackgroundSearch<State, Action> {
   readonly #model: Model<State, Action>;
@@ -55,7 +57,7 @@ export class BackgroundSearch<State, Action> {
     this.#levels = new LevelSearch(model, this.#visited, bounds.depth);
   }
 
-  /** Starts the search, which goes on by itself until it is done, reaches a limit, or is stopped. */
+  /** Starts the search. It runs in the background until it completes, reaches a limit or is stopped. */
   start(): void {
     this.#guarded(() => this.#levels.expander.seed());
     if (this.#status === 'searching') this.#beginLevel();
@@ -97,7 +99,7 @@ export class BackgroundSearch<State, Action> {
     else if (this.#levels.progress.bytes >= this.#bounds.memoryBytes) this.#status = 'memory';
   }
 
-  /** Calls `work`, which does a part of the search. If the model throws an error, the search ends, but the user can still step through the model. */
+  /** Runs part of the search by calling `work`. If the model throws, the search stops, but the user can still step through the model. */
   #guarded(work: () => void): void {
     try {
       work();
@@ -130,7 +132,7 @@ export class BackgroundSearch<State, Action> {
   }
 }
 
-/** Describes what the search has found out about a property. Lengths of paths are in steps. */
+/** Describes the search's findings for a property. Path lengths are given in steps. */
 export function wordsFor<State>(
   { expectation }: Property<State>,
   report: SearchReport,
@@ -151,7 +153,7 @@ export function wordsFor<State>(
   }
 }
 
-/** Describes in a sentence why the search has stopped. */
+/** Returns a sentence explaining why the search stopped. */
 export function statusWords(report: SearchReport, bounds: SearchBounds): string {
   const rest = `every path of up to ${plural(report.completeDepth, 'state')} has been searched`;
   switch (report.status) {

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { pageFile } from '../../base/real/page-file.ts';
 import { diagramStyle } from '../sequence-diagram.ts';
 
-/** The HTML of the explorer's page. It contains no data of the model. The page's script gets the data from the API, and inserts them as text. */
+/** Returns the explorer page's HTML, which contains no model data. The page's script fetches the data from the API and inserts it as text. */
 export function explorerPage(): string {
   return `<!doctype html>
 <html lang="en">
@@ -86,7 +86,9 @@ same model, or go back and forth with your browser.</p>
 `;
 }
 
-/** The content security policy of the page. It allows only the page's own script and styles, by their hashes, and requests to its own server. */
+/**
+ * Returns the page's content security policy. The policy allows only the page's own script and styles (identified by hash) and same-origin requests.
+ */
 export function contentPolicy(): string {
   return [
     "default-src 'none'",

@@ -14,10 +14,10 @@ import { BackgroundSearch, type SearchBounds, statusWords, wordsFor } from './ba
 import { contentPolicy, explorerPage } from './page.ts';
 
 export interface ExplorerOptions {
-  /** The port to listen on. 0 chooses any free port. */
+  /** The port to listen on, or 0 for any free port. */
   readonly port: number;
   readonly bounds: SearchBounds;
-  /** The command that explores the same model again. The page shows it. */
+  /** The command that reopens this model in the explorer. It is shown on the page. */
   readonly command: string;
 }
 

@@ -1,7 +1,7 @@
 import type { Model } from '../model.ts';
 import type { LogBox, NodeCard, StateView } from '../state-view.ts';
 
-/** A state for the page: a drawing if the model supports it, and lines of text otherwise. */
+/** A state as shown on the page: a graphical view if the model provides one, or lines of text otherwise. */
 export type ShownState =
   | ({ readonly kind: 'view' } & StateView)
   | { readonly kind: 'lines'; readonly lines: readonly string[] };
@@ -11,7 +11,7 @@ export function showState<State, Action>(model: Model<State, Action>, state: Sta
   return view === null ? { kind: 'lines', lines: model.describeState(state) } : { kind: 'view', ...view };
 }
 
-/** Describes the differences between two states in words, which screen readers read aloud. */
+/** Describes the differences between two states as text for screen readers. */
 export function changesBetween(before: ShownState, after: ShownState, lifelines: readonly string[]): string[] {
   if (before.kind === 'lines' || after.kind === 'lines') return changedLines(before, after);
   const changes = after.nodes.flatMap((node, at) => {

@@ -2,7 +2,7 @@ import { ChaosError } from '../../base/errors.ts';
 import type { Model } from '../model.ts';
 import type { ModelSource } from './messages.ts';
 
-/** Makes a model from parameters. `memory` is the memory of the same model in another thread. The two models share it. */
+/** Creates a model from parameters. `memory` comes from another thread's copy of the model, and the two copies share it. */
 export type ModelFactory<Parameters, State, Action> = (
   parameters: Parameters,
   memory?: unknown,

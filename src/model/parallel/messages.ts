@@ -1,7 +1,7 @@
 import type { Counts, DecidingState } from '../expander.ts';
 import type { Trails } from '../simulation.ts';
 
-/** Tells a thread how to make its own model. */
+/** Describes how a thread creates its own copy of the model. */
 export interface ModelSource {
   /** The URL of the compiled module that exports the factory. */
   readonly module: string;
@@ -11,45 +11,45 @@ export interface ModelSource {
   readonly parameters: unknown;
 }
 
-/** The first message to a thread. */
+/** The first message sent to a thread. */
 export interface ThreadData {
   readonly source: ModelSource;
-  /** The `memory` of the model in the main thread. */
+  /** The `memory` of the main thread's model. */
   readonly memory: unknown;
   readonly segments: readonly SharedArrayBuffer[];
   readonly depth: number | undefined;
   readonly seed: number;
 }
 
-/** A request to a thread. The thread answers each with a `Reply` before it gets the next. */
+/** A request to a thread. The thread sends a `Reply` to each request before it receives the next. */
 export type Task =
   /**
-   * Expand the states of `block`, beginning at the position `from`. The thread returns new states in full blocks. It keeps the last block, which is
-   * only partly filled, until the task `hand-over`.
+   * Expand the states in `block`, starting at position `from`. The thread returns new states in full blocks, and holds back the last, partially
+   * filled block until it receives a `hand-over` task.
    */
   | { readonly type: 'expand'; readonly block: SharedArrayBuffer; readonly from: number | null }
   | { readonly type: 'hand-over' }
-  /** Search depth-first from the states of a block, for a limited time. */
+  /** Search depth-first from the states in a block, for a limited time. */
   | { readonly type: 'dive'; readonly block: SharedArrayBuffer; readonly from: null }
-  /** Walk until this many walks have ended, or for a limited time. */
+  /** Perform random walks until `walks` of them have finished or the time slice runs out. */
   | { readonly type: 'walk'; readonly walks: number }
-  /** Use the enlarged visited set. */
+  /** Switch to the enlarged visited set. */
   | { readonly type: 'take-segments'; readonly segments: readonly SharedArrayBuffer[] };
 
 export interface Reply {
-  /** The counters of this thread since it started, such as the number of visited states. */
+  /** The thread's cumulative counters, such as the number of visited states. */
   readonly counts: Counts;
   readonly sightings: ReadonlyMap<number, DecidingState>;
   readonly trails: Trails;
   /** Blocks of new states. */
   readonly blocks: readonly SharedArrayBuffer[];
   /**
-   * The position in the block at which the thread stopped because the visited set was full. The work continues there once the visited set is larger.
-   * Null if the block is done.
+   * The block position at which the thread stopped because the visited set was full. Work resumes from there once the set has grown. Null if the
+   * block is finished.
    */
   readonly rest: number | null;
-  /** The number of random walks that have ended. */
+  /** The number of completed random walks. */
   readonly walks: number;
-  /** Whether the thread did not finish the task, because the model has more local states and messages than the store can hold. */
+  /** Whether the thread abandoned the task because the model has more local states and messages than the store can hold. */
   readonly tooLarge: boolean;
 }

@@ -19,16 +19,18 @@ import { Threads } from './threads.ts';
 export interface ParallelOptions extends Limits {
   readonly strategy: Strategy;
   readonly workers: number;
-  /** The seed of the threads' random numbers. Only for `simulation`. */
+  /** The seed for the threads' random number generators. Used only by `simulation`. */
   readonly seed: number;
-  /** The number of random walks. Only for `simulation`. */
+  /** The number of random walks. Used only by `simulation`. */
   readonly walks: number;
 }
 
 /**
- * Searches on several threads. `source` tells them how to make the same model as `model`. The threads share the
- * visited set, and take blocks of states from a queue in this thread. A breadth-first search goes level by level and
- * finds shortest paths. If there are several of the same length, the result may differ from run to run.
+ * Runs a search on several threads. Each thread builds its own copy of `model` from `source`. The threads share the visited set and pull blocks of
+ * states from a queue on the calling thread.
+ *
+ * A breadth-first search proceeds level by level and finds shortest paths. If several paths are equally short, the one reported may vary from run to
+ * run.
  */
 export async function searchInParallel<State, Action>(
   model: Model<State, Action>,
@@ -128,7 +130,7 @@ class ParallelSearch<State, Action> {
     await this.#started?.end();
   }
 
-  /** The threads of the search. The first use of this property starts them. */
+  /** The search's worker threads, started on first access. */
   get #threads(): Threads {
     const { segments } = this.#visited;
     const { depth, workers, seed } = this.#options;
@@ -147,7 +149,7 @@ class ParallelSearch<State, Action> {
       if (states - this.#checkedAt < statesPerCheck) continue;
       this.#checkedAt = states;
       this.#checkLimits();
-      // This pause lets the thread handle signals and requests.
+      // Yield to the event loop so that this thread can handle signals and requests.
       await new Promise((resolve) => setImmediate(resolve));
     }
   }
@@ -166,7 +168,7 @@ class ParallelSearch<State, Action> {
     }
   }
 
-  /** Expands all states of a level on the threads. */
+  /** Expands all states in a level on the worker threads. */
   async #expandLevel(): Promise<void> {
     this.#queueLevel();
     while (this.#queue.length > 0 && this.#cut === null) {
@@ -187,7 +189,7 @@ class ParallelSearch<State, Action> {
     this.#queue = this.#own.current.splice(0).map(asWork);
   }
 
-  /** The next task for a thread. Null if there is no more work, if the search must end, or if the visited set must be enlarged first. */
+  /** Returns the next task for a thread. Returns null if there is no more work, the search must stop, or the visited set needs to grow first. */
   #take<T extends 'expand' | 'dive'>(next: () => Work | undefined, type: T): (Task & { type: T }) | null {
     if (this.#cut !== null || this.#visited.isFull) return null;
     const work = next();
@@ -226,12 +228,15 @@ class ParallelSearch<State, Action> {
   }
 }
 
-/** The maximum number of random walks in one task. A task also ends after a certain number of states. Its other walks then belong to a later task. */
+/**
+ * The maximum number of random walks per task. A task also stops after a fixed number of states, and its remaining walks are deferred to a later
+ * task.
+ */
 const walksPerTask = 64;
 
 /**
- * The number of states after which a search starts threads. Smaller searches run without them, because threads need
- * time to start and to compile their code.
+ * The number of states that a search visits before it starts worker threads. Smaller searches stay single-threaded, because threads take time to
+ * start and to compile their code.
  */
 const statesBeforeThreads = 100_000;
 const statesPerCheck = 16_384;

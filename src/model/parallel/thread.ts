@@ -10,7 +10,7 @@ import { VisitedSet } from '../visited-set.ts';
 import { loadModel } from './load-model.ts';
 import type { Reply, Task, ThreadData } from './messages.ts';
 
-/** The program of a search thread. It has its own model, and shares the visited set with the others. */
+/** The entry point of a search thread. Each thread has its own copy of the model and shares the visited set with the other threads. */
 const { source, memory, segments, depth, seed } = workerData as ThreadData;
 const port = present(parentPort, 'this runs in a thread');
 const model = await loadModel(source, memory);
@@ -20,11 +20,11 @@ const stack: FrontierEntry[] = [];
 const writer = new FrontierWriter((block) => full.push(block));
 const walker = new Walker(model, seededRandom(seed), depth ?? defaultWalkDepth);
 
-/** Puts a new state into the block for the next level, or onto the stack of a depth-first search. */
+/** Adds a new state to the next level's block, or to the stack in a depth-first search. */
 let push = (entry: FrontierEntry): void => writer.push(entry);
 const expander = new Expander(model, visited, (entry) => push(entry), depth);
 
-/** The number of states that a thread searches depth-first before it returns the rest for idle threads. */
+/** The number of states that a thread searches depth-first before handing its remaining work back for idle threads to pick up. */
 const statesPerDive = 10_000;
 
 port.on('message', (task: Task) => port.postMessage(perform(task)));
@@ -72,8 +72,8 @@ function expandBlock(reader: FrontierReader): number | null {
 }
 
 /**
- * Searches depth-first until about `statesPerDive` states are visited. Then it returns the unfinished states of the stack in two blocks, the newest
- * in the second.
+ * Searches depth-first for about `statesPerDive` states, then hands back the states left on the stack in two blocks. The second block holds the newer
+ * states.
  */
 function diveFrom(reader: FrontierReader): void {
   push = (entry) => stack.push(entry);

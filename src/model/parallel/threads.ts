@@ -5,7 +5,7 @@ import { type Counts, type DecidingState, noteSighting } from '../expander.ts';
 import type { Trails } from '../simulation.ts';
 import type { Reply, Task, ThreadData } from './messages.ts';
 
-/** The threads of a search, and their findings so far. */
+/** A search's worker threads and their findings so far. */
 export class Threads {
   readonly sightings: Map<number, DecidingState>;
   readonly trails: Trails = new Map();
@@ -23,7 +23,7 @@ export class Threads {
     this.#threads = Array.from({ length: count }, (_, at) => new Thread({ ...data, seed: (seed + at) % 2 ** 32 }));
   }
 
-  /** Gives each thread one task after another until `next` returns null. Calls `done` with each reply. */
+  /** Keeps every thread supplied with tasks until `next` returns null. Calls `done` with each reply. */
   async run<T extends Task>(next: () => T | null, done: (task: T, reply: Reply) => void): Promise<void> {
     await Promise.all(
       this.#threads.map(async (thread) => {
@@ -36,7 +36,7 @@ export class Threads {
     await Promise.all(this.#threads.map(async (thread) => done(await this.#ask(thread, task))));
   }
 
-  /** The sum of the counts of all threads. */
+  /** The counts aggregated across all threads. */
   get counts(): Counts {
     const sum: Counts = { states: 0, unique: 0, depth: 0, outside: 0 };
     for (const { counts } of this.#threads) {

@@ -3,7 +3,7 @@ import type { LogBox, NodeCard } from '../state-view.ts';
 import type { PlainState, RaftLocal } from './local-state.ts';
 import { entryWords, membersWords } from './message-words.ts';
 
-/** The drawing of a node on the explorer's page. If the node is down, the drawing shows the contents of its disk. */
+/** Returns a node's card for the explorer page. If the node is down, the card shows its disk contents. */
 export function raftCard({ id, up, local }: ActorView<RaftLocal>): Omit<NodeCard, 'name' | 'timers'> {
   const { term, votedFor, commitIndex, logStart } = local.state;
   return {
@@ -61,7 +61,7 @@ function detailsOf(id: number, local: RaftLocal): string[] {
   return details;
 }
 
-/** Describes what a leader knows of the other logs, and what it has not finished, such as requests of clients. */
+/** Describes what a leader knows about the other nodes' logs, and its outstanding work, such as client requests. */
 function leaderTasks(own: number, { role, configurations }: PlainState): string[] {
   if (role.name !== 'leader') return [];
   const details: string[] = [];

@@ -4,19 +4,22 @@ import type { Configuration, Entry } from '../../raft/protocol/messages.ts';
 import { messageNumberOf } from './deliveries.ts';
 import { PlainLog } from './logs.ts';
 
-/** The committed entries, from index 1 on. */
+/** The committed entries, starting at index 1. */
 export type Committed = readonly CommittedEntry<Entry>[];
 
-/** The effect that committed entries must have, computed without the protocol's own functions. */
+/** The expected effect of the committed entries, computed independently of the protocol's code. */
 export interface Meaning {
   readonly log: PlainLog;
-  /** The numbers of the messages, in the order in which every application must get them. */
+  /** The message numbers, in the order in which every application must receive them. */
   readonly messages: readonly number[];
-  /** For each index of the log, from 0 on, the number of messages that are delivered up to this index. */
+  /** `upTo[i]` is the number of messages delivered up to and including log index `i`, starting at index 0. */
   readonly upTo: readonly number[];
 }
 
-/** The effect of committed entries. A message with a stamp counts only once, and only in an open session. In the model, sessions stay open. */
+/**
+ * Computes the effect of the committed entries. A stamped message counts only once, and only if its session is open. Sessions never close in the
+ * model.
+ */
 export function meaningOf(committed: Committed): Meaning {
   const known = meanings.get(committed);
   if (known !== undefined) return known;
@@ -46,7 +49,7 @@ function stampAt(committed: Committed, at: number) {
   return entry?.kind === 'message' ? entry.stamp : null;
 }
 
-/** The latest configuration that is committed up to this index. */
+/** Returns the latest committed configuration at or before `index`. */
 export function configurationAt(committed: Committed, index: number, initial: Configuration): Configuration {
   for (let at = index - 1; at >= 0; at--) {
     const entry = committed[at]?.entry;
@@ -55,7 +58,7 @@ export function configurationAt(committed: Committed, index: number, initial: Co
   return initial;
 }
 
-/** The sessions that are open at this index, each with the sequence numbers of its delivered messages. */
+/** Returns the sessions open at `index`, each with the sequence numbers of its delivered messages. */
 export function sessionsAt(committed: Committed, index: number): { id: number; sequences: number[] }[] {
   return committed.slice(0, index).flatMap(({ entry }, at) => {
     if (entry.kind !== 'session') return [];

@@ -5,19 +5,17 @@ import type { State } from '../../raft/protocol/state.ts';
 import { messagesIn, type StoredSnapshot } from './disk.ts';
 
 /**
- * The messages that a node has delivered to its application since it started. In a correct protocol they follow from the commit index, so they create
- * no additional states.
+ * The messages that a node has delivered to its application since it started. In a correct protocol they are determined by the commit index, so
+ * tracking them adds no states.
  */
 export interface Delivered {
-  /** The application's state: the numbers of its messages, in order. */
+  /** The application's state: the message numbers, in delivery order. */
   readonly delivered: readonly number[];
-  /** The first wrong delivery, in words. */
+  /** A description of the first incorrect delivery. */
   readonly misdelivered: string | null;
 }
 
-/**
- * Adds new deliveries to those of a node. Checks that the positions are consecutive, and that each delivered message is the one that was committed.
- */
+/** Appends new deliveries to a node's record. Checks that the positions are consecutive and that each delivered message matches the committed one. */
 export function afterDelivering(known: Delivered, deliveries: readonly Delivery[], state: State): Delivered {
   return deliveries.reduce(
     ({ delivered, misdelivered }, delivery) => ({
@@ -28,7 +26,7 @@ export function afterDelivering(known: Delivered, deliveries: readonly Delivery[
   );
 }
 
-/** The number of a message, which is its payload. */
+/** Returns a message's number, which is stored as its payload. */
 export function messageNumberOf(payload: Uint8Array): number {
   return payload[0] ?? 0;
 }
@@ -44,7 +42,7 @@ function wrongIn({ index, position, payload }: Delivery, expected: number, { com
 }
 
 /**
- * Replaces the deliveries of a node by the messages in a snapshot. Checks that the snapshot contains at least as many messages as the node has
+ * Replaces a node's deliveries with the messages in a snapshot. Checks that the snapshot contains at least as many messages as the node has already
  * delivered.
  */
 export function afterRestoring(known: Delivered, { position }: SnapshotMeta, stored: StoredSnapshot | null): Delivered {
@@ -55,7 +53,7 @@ export function afterRestoring(known: Delivered, { position }: SnapshotMeta, sto
   return { delivered: messagesIn(stored.data), misdelivered: known.misdelivered ?? wrong };
 }
 
-/** Checks after a step of a node that the node has delivered all messages that it has committed. */
+/** Checks that a node has delivered all of its committed messages by the end of a step. */
 export function afterStep(known: Delivered, { applied }: State): Delivered {
   if (known.misdelivered !== null || known.delivered.length === applied.position) return known;
   return {
@@ -64,7 +62,7 @@ export function afterStep(known: Delivered, { applied }: State): Delivered {
   };
 }
 
-/** Checks an answer to a client. The node must have delivered all messages up to the position in the answer. */
+/** Checks a response to a client. The node must already have delivered every message up to the position in the response. */
 export function afterAnswering(known: Delivered, answer: Answer): Delivered {
   if (known.misdelivered !== null || !answer.ok || answer.position <= known.delivered.length) return known;
   return { ...known, misdelivered: `answers with position ${answer.position} before it is delivered` };

@@ -2,20 +2,20 @@ import type { Write } from '../../raft/protocol/events.ts';
 import type { Entry, SnapshotMeta } from '../../raft/protocol/messages.ts';
 import type { DurableState, LogStart } from '../../raft/protocol/state.ts';
 
-/** The contents of a node's disk: see raft/storage/storage.ts. */
+/** The contents of a node's disk. See raft/storage/storage.ts. */
 export interface DiskContent {
   readonly term: number;
   readonly votedFor: string | null;
-  /** The index and term of the last entry before the log. A stored snapshot covers this entry. */
+  /** The index and term of the entry just before the start of the log. A stored snapshot covers that entry. */
   readonly logStart: LogStart;
   readonly entries: readonly Entry[];
-  /** The newest two snapshots, the older one first. */
+  /** The two most recent snapshots, oldest first. */
   readonly snapshots: readonly StoredSnapshot[];
 }
 
 export interface StoredSnapshot {
   readonly snapshot: SnapshotMeta;
-  /** The state of the application: see `dataOf`. */
+  /** The application state. See `dataOf`. */
   readonly data: Uint8Array;
 }
 
@@ -27,7 +27,7 @@ export const emptyDisk: DiskContent = {
   snapshots: [],
 };
 
-/** Returns the contents of a disk after a write. */
+/** Returns the disk contents after a write. */
 export function applyWrite(
   disk: DiskContent,
   { term, votedFor, restartAfter, truncateFrom, entries }: Omit<Write, 'write'>,
@@ -38,14 +38,14 @@ export function applyWrite(
   return compacted({ ...disk, term, votedFor, entries: [...kept, ...entries] });
 }
 
-/** Returns the contents of a disk after a snapshot was stored. Only the newest two snapshots stay. */
+/** Returns the disk contents after storing a snapshot. Only the two most recent snapshots are kept. */
 export function storeSnapshot(disk: DiskContent, { snapshot, data }: StoredSnapshot): DiskContent {
   const others = disk.snapshots.filter((stored) => stored.snapshot.index !== snapshot.index);
   const snapshots = [...others, { snapshot, data }].sort((a, b) => a.snapshot.index - b.snapshot.index).slice(-2);
   return compacted({ ...disk, snapshots });
 }
 
-/** The disk as a starting node reads it: see `Recovered` of raft/storage/storage.ts. */
+/** Returns the disk contents as a node reads them at startup. See `Recovered` in raft/storage/storage.ts. */
 export function recovered(disk: DiskContent): DiskContent {
   const newest = disk.snapshots.at(-1)?.snapshot;
   if (newest === undefined || isAt(disk, newest)) return disk;
@@ -53,7 +53,7 @@ export function recovered(disk: DiskContent): DiskContent {
   return { ...disk, logStart: { index, term }, entries: [] };
 }
 
-/** Returns the reason for which a node cannot start from this disk, or null if it can. */
+/** Returns the reason a node cannot start from this disk, or null if it can. */
 export function faultOf({ logStart, snapshots }: DiskContent): string | null {
   const lacks = logStart.index > 0 && snapshots.length === 0;
   return lacks ? `its log goes on after entry ${logStart.index}, and the snapshot up to there is not stored` : null;
@@ -63,7 +63,7 @@ export function durableStateOf({ term, votedFor, entries, snapshots }: DiskConte
   return { term, votedFor, snapshot: snapshots.at(-1)?.snapshot ?? null, entries };
 }
 
-/** Removes from the log the entries that the newest snapshot covers. The log stays as it is if it lacks the last entry of the snapshot. */
+/** Removes the log entries covered by the newest snapshot. The log is left unchanged if it does not contain the snapshot's last entry. */
 function compacted(disk: DiskContent): DiskContent {
   const newest = disk.snapshots.at(-1)?.snapshot;
   if (newest === undefined || newest.index <= disk.logStart.index) return disk;
@@ -78,8 +78,8 @@ function isAt({ logStart }: DiskContent, { index, term }: LogStart): boolean {
 }
 
 /**
- * Encodes the state of an application: a byte for each message, and a final 0. Nodes send snapshots in pieces of one byte, so even a snapshot of one
- * message has two pieces.
+ * Encodes the application state as one byte per message, followed by a 0. Nodes send snapshots in one-byte chunks, so even a snapshot of a single
+ * message has two chunks.
  */
 export function dataOf(messages: readonly number[]): Uint8Array {
   return Uint8Array.of(...messages, 0);

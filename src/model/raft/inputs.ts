@@ -2,19 +2,19 @@ import type { Configuration, Request } from '../../raft/protocol/messages.ts';
 import type { ActorSystem } from '../actors/actor.ts';
 import { type RaftScope, sessionId } from './scope.ts';
 
-/** An input to a node from outside. */
+/** An external input to a node. */
 export type RaftInput =
   | { readonly kind: 'request'; readonly requestId: number; readonly request: Request }
   | { readonly kind: 'read'; readonly requestId: number }
-  /** The node takes a snapshot of its deliveries. */
+  /** Tells the node to take a snapshot of the messages it has delivered. */
   | { readonly kind: 'snapshot' };
 
-/** The number of the first request of each kind. The payload of a message is the number of the request that sends the message first. */
+/** The first request ID of each kind. A message's payload is the ID of the request that first sent it. */
 const firstOf = { broadcast: 1, stamped: 30, retry: 50, change: 70, transfer: 80, read: 100 } as const;
 
 type Inputs = ActorSystem<unknown, unknown, RaftInput, unknown>['inputs'];
 
-/** The inputs that clients may give to nodes. Inputs of the same kind are given one after the other. */
+/** Returns the inputs that clients may send to nodes. Inputs of the same kind are sent in sequence. */
 export function inputsOf(scope: RaftScope): Inputs {
   const { broadcasts, reads, retries, snapshots, changes, compat } = scope;
   if (compat === 'raft-lite') {
@@ -42,7 +42,7 @@ function broadcast(number: number): RaftInput {
   };
 }
 
-/** A client's request to broadcast a message with a stamp. The request that repeats it has the same stamp. */
+/** A client request to broadcast a stamped message. Its retry carries the same stamp. */
 function stamped(at: number, first: number): RaftInput {
   const stamp = { session: sessionId, sequence: at + 1, acknowledged: 0 };
   const request: Request = { type: 'broadcast', payload: payloadOf(firstOf.stamped + at), stamp };
@@ -61,7 +61,7 @@ function times<T>(count: number, make: (at: number) => T): T[] {
   return Array.from({ length: count }, (_, at) => make(at));
 }
 
-/** The purpose of a request, which follows from the number of the request. */
+/** A request's purpose, derived from its ID. */
 export type Subject =
   | { readonly kind: 'message'; readonly number: number; readonly isStamped: boolean }
   | { readonly kind: 'change'; readonly at: number }
@@ -80,12 +80,12 @@ export function isStampedNumber(number: number): boolean {
   return number >= firstOf.stamped;
 }
 
-/** The request number that all transfers of the leadership have. */
+/** The request ID shared by all leadership transfers. */
 export const transferRequest: number = firstOf.transfer;
 
 export function changeRequest(at: number): number {
   return firstOf.change + at;
 }
 
-/** The maximum number of inputs, because the engine has one bit for each. */
+/** The maximum number of inputs. The engine tracks them in a bitmask, one bit per input. */
 export const mostInputs = 30;

@@ -7,27 +7,27 @@ import type { Delivered } from './deliveries.ts';
 import { type DiskContent, faultOf, messagesIn, recovered, type StoredSnapshot } from './disk.ts';
 
 /**
- * A node as plain data: the state of the protocol, the disk, and the effects that wait for the disk. After each sync, the numbers of writes begin at
- * 1 again. So two nodes that will behave alike are equal, even if one of them has made more writes.
+ * A node as plain data: its protocol state, its disk, and the effects waiting on the disk. Write numbers restart at 1 after each sync, so two nodes
+ * that will behave identically compare equal even if one has performed more writes.
  */
 export interface RaftLocal extends Delivered {
   readonly state: PlainState;
   readonly disk: DiskContent;
-  /** Writes that are not synced. A crash may lose them. */
+  /** Unsynced writes, which a crash may lose. */
   readonly writes: readonly Write[];
   readonly snapshotWrites: readonly SnapshotWrite[];
-  /** The received pieces of a snapshot that the leader is sending. */
+  /** The chunks received so far of a snapshot that the leader is sending. */
   readonly receiving: StoredSnapshot | null;
   readonly held: readonly HeldEffect[];
-  /** Whether the last step dropped entries of the log. */
+  /** Whether the last step truncated the log. */
   readonly truncated: boolean;
-  /** Whether the last step installed a snapshot of the leader. */
+  /** Whether the last step installed a snapshot from the leader. */
   readonly installed: boolean;
   /** The number of heartbeats that the node has sent as leader in this term. */
   readonly heartbeats: number;
-  /** The number of requests to the node to transfer its leadership in this term. */
+  /** The number of leadership transfer requests that the node has received in this term. */
   readonly transfers: number;
-  /** The broken invariant that stopped the node; null while it runs. */
+  /** The invariant violation that stopped the node, or null if it is still running. */
   readonly failed: string | null;
 }
 
@@ -36,8 +36,8 @@ export interface SnapshotWrite extends StoredSnapshot {
 }
 
 /**
- * Sorts effects by the write they wait for, and then by receiver. The order between receivers has no effect, but
- * would distinguish states that are renamings of each other.
+ * Sorts effects by the write they wait for, then by receiver. The order across receivers is irrelevant to behavior, but without sorting it would
+ * distinguish states that are renamings of each other.
  */
 export function inOrder(held: readonly HeldEffect[]): HeldEffect[] {
   return [...held].sort((a, b) => a.afterWrite - b.afterWrite || compare(receiver(a), receiver(b)));
@@ -51,7 +51,7 @@ function compare(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-/** The protocol's `State` without constants and without values that follow from the others. All writes up to the last sync are durable. */
+/** The protocol's `State`, minus constants and derived values. All writes up to the last sync are durable. */
 export interface PlainState
   extends Pick<
     State,
@@ -67,11 +67,11 @@ export interface PlainState
   > {
   readonly log: readonly Entry[];
   readonly role: PlainRole;
-  /** Whether the node has heard from a leader since its last election time-out. Only kept with `checkQuorum`. */
+  /** Whether the node has heard from a leader since its last election timeout. Tracked only with `checkQuorum`. */
   readonly hears: boolean;
-  /** For each unsynced write, the last index that the log had at the time of the write. */
+  /** The last log index at the time of each unsynced write. */
   readonly unsynced: readonly number[];
-  /** The unsynced write that stores the term, counted from 1; 0 if the term is durable. */
+  /** The one-based number of the unsynced write that stores the term, or 0 if the term is durable. */
   readonly termWrite: number;
 }
 
@@ -80,8 +80,8 @@ export type PlainRole =
   | (Omit<Extract<Role, { name: 'leader' }>, 'pending'> & { readonly pending: readonly PendingRequest[] });
 
 /**
- * The protocol's state, built once for each local state. The fields have the same order as in `recover` of
- * raft/protocol/step.ts, so that the engine gives all states one hidden class.
+ * Returns the protocol state, which is built once per local state. The field order matches `recover` in raft/protocol/step.ts, so that the JavaScript
+ * engine gives all states the same hidden class.
  */
 export function stateOf(local: RaftLocal, config: ProtocolConfig): State {
   const known = states.get(local);
@@ -141,8 +141,8 @@ function plainRole({ role, durableWrite }: State): PlainRole {
     case 'pre-candidate':
       return { ...role, votes: [...role.votes].sort() };
     case 'candidate':
-      // The votes are sorted, because their order has no meaning. The number of the write with the node's own vote has no meaning once the vote is
-      // durable, so it becomes 0.
+      // Sort the votes, because their order is irrelevant. Likewise, the number of the write that stores the node's own vote is irrelevant once that
+      // vote is durable, so normalize it to 0.
       return {
         name: 'candidate',
         votes: [...role.votes].sort(),
@@ -159,7 +159,7 @@ export function lastIndexOf({ log, logStart }: PlainState): number {
   return logStart.index + log.length;
 }
 
-/** The state of a node after a crash, made from its disk. The application of the node has only the messages in the newest snapshot. */
+/** Rebuilds a node's state from its disk after a crash. The application retains only the messages in the newest snapshot. */
 export function afterCrash(crashed: DiskContent): RaftLocal {
   const disk = recovered(crashed);
   const { term, votedFor, entries, logStart } = disk;

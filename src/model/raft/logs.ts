@@ -3,7 +3,7 @@ import { type KnownLog, type LoggedEntry, logMatching } from '../../node/rules/r
 import type { Entry } from '../../raft/protocol/messages.ts';
 import type { PlainState } from './local-state.ts';
 
-/** The log of a node, or the list of committed entries, as the rules of Raft see it. */
+/** Presents a node's log, or the list of committed entries, in the form that Raft's safety rules expect. */
 export class PlainLog implements KnownLog {
   readonly start: number;
   readonly last: number;
@@ -21,7 +21,7 @@ export class PlainLog implements KnownLog {
     return index === this.start ? this.#startTerm : (this.#entries[index - this.start - 1]?.term ?? null);
   }
 
-  /** Whether the logs keep the rule Log Matching at every index that both have. */
+  /** Whether the two logs satisfy Log Matching at every index they share. */
   matches(other: PlainLog): boolean {
     if (this.#entries === other.#entries && this.start === other.start) return true;
     for (let index = Math.min(this.last, other.last); index > Math.max(this.start, other.start); index--) {
@@ -36,7 +36,7 @@ export class PlainLog implements KnownLog {
   }
 }
 
-/** Whether terms never decrease along the log. This is a rule, because a leader appends entries of its own term, which is the latest. */
+/** Whether terms never decrease along the log. This must hold because a leader appends only entries from its own term, which is the latest. */
 export function termsRise({ log, logStart }: PlainState): boolean {
   let before = logStart.term;
   for (const { term } of log) {

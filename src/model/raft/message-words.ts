@@ -2,7 +2,7 @@ import { unreachable } from '../../base/assert.ts';
 import type { Answer, Configuration, Entry, Message, Request } from '../../raft/protocol/messages.ts';
 import { messageNumberOf } from './deliveries.ts';
 
-/** A message in words. */
+/** Returns a human-readable description of a message. */
 export function messageWords(message: Message): string {
   return `${message.kind} (term ${message.term}${detailsOf(message)
     .map((detail) => `, ${detail}`)
@@ -74,7 +74,10 @@ function answerWords(answer: Answer): string {
   return `${answer.code}${answer.definite ? '' : ', perhaps done'}`;
 }
 
-/** Entries such as `[1:- 1:m2]`: each with its term, then a message, `-` for a no-op, `S` for a new session, or members. */
+/**
+ * Formats entries, as in `[1:- 1:m2]`. Each entry is shown as its term followed by its content: a message, `-` for a no-op, `S` for a new session, or
+ * a member list.
+ */
 export function entriesWords(entries: readonly Entry[]): string {
   return `[${entries.map((entry) => `${entry.term}:${entryWords(entry)}`).join(' ')}]`;
 }
@@ -95,7 +98,10 @@ export function entryWords(entry: Entry): string {
   }
 }
 
-/** Members such as `n1 n2+ n3- n4~`. Marks: `+` incoming voter, `-` outgoing voter, `-~` voter that becomes a learner, `~` learner. */
+/**
+ * Formats members, as in `n1 n2+ n3- n4~`. The suffix is `+` for an incoming voter, `-` for an outgoing voter, `-~` for a voter being demoted to
+ * learner, and `~` for a learner.
+ */
 export function membersWords(members: Configuration): string {
   const marks = { voter: '', incoming: '+', outgoing: '-', demoted: '-~', learner: '~' } as const;
   return members.map(({ id, standing }) => `${id}${marks[standing]}`).join(' ');

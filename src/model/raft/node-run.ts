@@ -15,8 +15,8 @@ import type { Observation } from './past.ts';
 import type { Protocol, RaftScope } from './scope.ts';
 
 /**
- * The reaction of a node to one event: a step of the core, its effects that need not wait for the disk, and further
- * steps that follow at once. Works on a copy of the node's state.
+ * A node's reaction to one event. It consists of one step of the protocol core, the effects that need not wait for the disk, and any steps that
+ * follow immediately. It operates on a copy of the node's state.
  */
 export class Run {
   readonly observations: Observation[] = [];
@@ -30,16 +30,16 @@ export class Run {
   #state: State;
   #fired: TimerName | null = null;
   /**
-   * Whether the present event is an answer that the leader forwarded to this node. The leader has delivered the message in question, but this node
-   * may not have.
+   * Whether the current event is a response that the leader forwarded to this node. The leader has delivered the corresponding message, but this node
+   * may not have yet.
    */
   #answeredAfar = false;
-  /** Whether the present event tells the node that its disk has stored a snapshot from the leader. */
+  /** Whether the current event reports that a snapshot from the leader has been stored on disk. */
   #fromLeader = false;
-  /** Events that the current step has caused. The protocol gets them after this step. */
+  /** Events caused by the current step. They are passed to the protocol after the step completes. */
   #following: Event[] = [];
 
-  /** `names` are the names of all nodes in the model. */
+  /** `names` lists every node in the model. */
   constructor(scope: RaftScope, protocol: Protocol, names: readonly string[], state: State, local: RaftLocal) {
     this.#scope = scope;
     this.#protocol = protocol;
@@ -62,7 +62,7 @@ export class Run {
       if (event.type === 'timeout') this.#fired = event.timer;
       this.perform(effects);
     } catch (thrown) {
-      // A failed assertion of the protocol stops the node, in the model as in raft/driver.ts.
+      // A failed protocol assertion stops the node, just as it does in raft/driver.ts.
       if (!(thrown instanceof AssertionError)) throw thrown;
       this.#local.failed = thrown.message;
     }
@@ -74,7 +74,7 @@ export class Run {
     this.#effects.take(effects);
   }
 
-  /** The disk syncs the first `count` writes. Effects that waited for these writes happen before the protocol learns of the sync. */
+  /** Syncs the first `count` writes to disk. Effects that were waiting on those writes run before the protocol is notified of the sync. */
   sync(count: number): void {
     const { writes, disk } = this.#local;
     const last = present(writes[count - 1], 'the disk has this many writes').write;
@@ -84,7 +84,7 @@ export class Run {
     this.handle({ type: 'persisted', write: last });
   }
 
-  /** The disk finishes the first of the snapshots that it is storing. */
+  /** Completes the oldest pending snapshot write. */
   storeSnapshot(): void {
     const [first, ...snapshotWrites] = this.#local.snapshotWrites;
     const { snapshot, data, origin } = present(first, 'there is a snapshot to store');
@@ -93,7 +93,7 @@ export class Run {
     this.handle({ type: 'snapshot-stored', snapshot, origin });
   }
 
-  /** The disk finishes all writes and snapshots. */
+  /** Completes all pending log and snapshot writes. */
   settleDisk(): void {
     while (this.#local.failed === null) {
       if (this.#local.writes.length > 0) this.sync(this.#local.writes.length);
@@ -102,7 +102,7 @@ export class Run {
     }
   }
 
-  /** Starts to store a snapshot of the deliveries so far. False if there are none. */
+  /** Starts storing a snapshot of the messages delivered so far. Returns false if there is nothing to snapshot. */
   takeSnapshot(): boolean {
     const snapshot = snapshotOf(this.#state);
     if (snapshot === null) return false;
@@ -111,7 +111,7 @@ export class Run {
     return true;
   }
 
-  /** A client asks this leader to transfer its leadership. */
+  /** Handles a client request for this leader to transfer leadership. */
   transferTo(to: string): void {
     this.#local.transfers++;
     const request = { type: 'transfer-leadership', to } as const;
@@ -127,7 +127,7 @@ export class Run {
     }
     this.#boundTimers();
     const { durableWrite } = this.#state;
-    // Observations are only recorded for the properties of this project's own model. The properties of raft-lite's model (`compat`) need none.
+    // Only this project's own properties use observations. The raft-lite properties (`compat`) do not need them.
     if (this.#scope.compat === null) {
       for (const observation of this.observations) this.#commands.push({ type: 'observe', observation });
     }
@@ -140,8 +140,8 @@ export class Run {
   }
 
   /**
-   * Whether the event has left the node as it was, as half of all messages do. The caller then returns the old object, which need not be compared
-   * with the old state.
+   * Whether the event left the node unchanged, as half of all messages do. In that case the caller returns the original object, which avoids a
+   * comparison with the old state.
    */
   #isUnchanged(): boolean {
     const { state, local } = this.#before;
@@ -165,7 +165,7 @@ export class Run {
         this.#answer(effect.requestId, effect.answer);
         return;
       case 'set-timer':
-        // In raft-lite's model, the event of a timer does not set the same timer again: see `raftLite` of scope.ts.
+        // In raft-lite's model, a timer that fires does not rearm itself. See `raftLite` in scope.ts.
         if (this.#scope.compat === null || effect.timer !== this.#fired) this.#commands.push(effect);
         return;
       case 'cancel-timer':
@@ -185,7 +185,7 @@ export class Run {
         this.#receivePiece(effect);
         return;
       case 'configure':
-        // A change of the connections has no effect, because every message in the model finds its receiver.
+        // Connection changes have no effect, because the model can route a message to any node.
         return;
       default:
         unreachable(effect);
@@ -214,8 +214,7 @@ export class Run {
   }
 
   /**
-   * Sends a piece of a snapshot. The disk reads the piece at once. A slow disk would have the same effect as a slow message, which the model has
-   * already.
+   * Sends a snapshot chunk. The disk read is instantaneous, because a slow read is equivalent to a delayed message, which the model already covers.
    */
   #sendSnapshot({ to, term, snapshot, offset, round }: Effect & { type: 'send-snapshot' }): void {
     const stored = this.#local.disk.snapshots.find((kept) => kept.snapshot.index === snapshot.index);
@@ -240,8 +239,8 @@ export class Run {
   }
 
   /**
-   * Finds the snapshot that ends with this entry. Searches unfinished writes too, because a core with a planted mistake
-   * may restore a snapshot before it is stored.
+   * Finds the snapshot that ends at the given entry. Also searches pending writes, because a protocol core with a planted bug may restore a snapshot
+   * before it is stored.
    */
   #stored({ index, term }: LogStart): StoredSnapshot | null {
     const { disk, snapshotWrites } = this.#local;
@@ -256,7 +255,7 @@ export class Run {
       const broken = leaderAppendOnly('', term, new StateLog(before), new StateLog(after));
       if (broken !== null) this.observations.push({ type: 'rewrote-log', term });
     }
-    // `from` is the index of the first entry that this node commits itself. Another node has already committed the entries that a snapshot covers.
+    // `from` is the index of the first entry that this node commits itself. Entries covered by a snapshot were already committed by another node.
     const from = Math.max(before.commitIndex, logStart.index) + 1;
     if (commitIndex >= from) {
       this.observations.push({ type: 'commits', from, entries: log.slice(from, commitIndex), term });
@@ -264,9 +263,13 @@ export class Run {
   }
 
   /**
-   * Cancels timers whose events would exceed the limits of the scope. A leader keeps its election timer only to check its quorum, or to give up a
-   * transfer of the leadership. In the protocol it also gives up silent learners, but that is not worth the additional states. A node that has asked
-   * for prevotes does not ask again before its role changes, because it could do so for ever in the same term.
+   * Cancels timers that would take the model beyond the scope's limits.
+   *
+   * A leader keeps its election timer only to check its quorum or to abort a leadership transfer. The real protocol also uses that timer to give up
+   * on unresponsive learners, but modeling that is not worth the extra states.
+   *
+   * A node that has requested prevotes does not request them again until its role changes. Otherwise it could repeat the request forever within one
+   * term.
    */
   #boundTimers(): void {
     const { maxTerm, heartbeats, checkQuorum, transfers } = this.#scope;

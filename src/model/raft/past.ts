@@ -10,31 +10,31 @@ import { messageNumberOf } from './deliveries.ts';
 import { changeRequest, subjectOf } from './inputs.ts';
 import { beginningOf, initialMembers, type RaftScope } from './scope.ts';
 
-/** Something that a node did, such as a commit. The properties compare it with what nodes do later. */
+/** A record of something a node did, such as a commit. Properties check later behavior against it. */
 export type Observation =
   | { readonly type: 'leads'; readonly term: number }
-  /** The node led this term, and changed its log other than by appending. */
+  /** While leading this term, the node modified its log other than by appending. */
   | { readonly type: 'rewrote-log'; readonly term: number }
   | { readonly type: 'commits'; readonly from: number; readonly entries: readonly Entry[]; readonly term: number }
   | { readonly type: 'read-asked'; readonly requestId: number }
-  /** A client learns that its request was done: see `Answer`. */
+  /** A client learns that its request succeeded. See `Answer`. */
   | { readonly type: 'answered'; readonly requestId: number; readonly index: number; readonly position: number }
-  /** A client learns that its request certainly has no effect. */
+  /** A client learns that its request definitely had no effect. */
   | { readonly type: 'refused'; readonly requestId: number };
 
 export interface Past {
   /** The leader of each term. */
   readonly leaders: readonly { readonly term: number; readonly node: number }[];
   readonly committed: Committed;
-  /** The highest position of a message that any client has been told. Only kept if the scope has reads. */
+  /** The highest message position reported to any client. Tracked only if the scope includes reads. */
   readonly known: number;
   /** The unanswered reads, each with the value of `known` when the read began. */
   readonly reads: readonly { readonly requestId: number; readonly known: number }[];
   /** The number of answered reads. */
   readonly served: number;
-  /** The broadcasts and changes of the members whose clients were told that they certainly have no effect. */
+  /** The broadcasts and membership changes that were reported to their clients as having definitely failed. */
   readonly refused: readonly number[];
-  /** The changes and transfers that clients know to be done. */
+  /** The membership changes and leadership transfers that were reported to their clients as complete. */
   readonly done: readonly number[];
   readonly faults: readonly BrokenProperty[];
 }
@@ -49,8 +49,8 @@ export type BrokenProperty =
   | 'Linearizable Reads';
 
 /**
- * Whether a request reaches the leader at most once. The library's transport never repeats a message (raft/transport/replay-window.ts). A duplicating
- * network may repeat a forwarded request, and the leader then appends its message again.
+ * Whether each request reaches the leader at most once. The library's transport never duplicates a message (raft/transport/replay-window.ts). A
+ * duplicating network, however, may redeliver a forwarded request, causing the leader to append its message again.
  */
 export function requestsComeOnce({ network }: RaftScope): boolean {
   return network !== 'unordered-duplicating';
@@ -106,7 +106,7 @@ function committed(past: Past, from: number, entries: readonly Entry[], term: nu
   return differs ? withFault(grown, 'State Machine Safety') : grown;
 }
 
-/** Checks the entries that were committed since `before` against earlier entries and refusals. */
+/** Checks the entries committed after index `before` against earlier entries and refused requests. */
 function withChecks(past: Past, before: number, scope: RaftScope): Past {
   if (!requestsComeOnce(scope)) return past;
   const requests = past.committed.map(({ entry }) => requestOf(entry, scope));
@@ -121,7 +121,7 @@ function withChecks(past: Past, before: number, scope: RaftScope): Past {
 
 function refused(past: Past, requestId: number, scope: RaftScope): Past {
   const subject = subjectOf(requestId);
-  // Only requests that must have no effect after a refusal are checked. A message with a stamp may still be committed by another attempt. Reads and
+  // Check only requests that must have no effect once refused. A stamped message may still be committed by another attempt, and reads and leadership
   // transfers have no lasting effect.
   const isJudged = subject.kind === 'change' || (subject.kind === 'message' && !subject.isStamped);
   if (!isJudged || past.refused.includes(requestId)) return past;
@@ -130,7 +130,7 @@ function refused(past: Past, requestId: number, scope: RaftScope): Past {
   return isThere ? withFault(next, 'Definite Errors Hold') : next;
 }
 
-/** The number of the request that made this entry. Null if several requests may have made it, as for messages with stamps. */
+/** Returns the ID of the request that created this entry. Returns null if several requests could have created it, as with stamped messages. */
 function requestOf(entry: Entry, { changes }: RaftScope): number | null {
   if (entry.kind === 'message') return entry.stamp === null ? messageNumberOf(entry.payload) : null;
   if (entry.kind !== 'configuration') return null;
@@ -159,7 +159,7 @@ function answered(past: Past, { requestId, index, position }: Observation & { ty
     case 'read': {
       const read = past.reads.find((asked) => asked.requestId === requestId);
       const next = { ...past, known, reads: past.reads.filter((asked) => asked !== read), served: past.served + 1 };
-      // A read must see every message that any client knew when the read began, and it must see only committed messages.
+      // A read must see every message that any client knew about when the read began, and it must see only committed messages.
       const isFresh = read !== undefined && freshRead('', position, read.known) === null;
       const sound = isFresh && position <= messages.length;
       return sound ? next : withFault(next, 'Linearizable Reads');

@@ -13,7 +13,10 @@ import { appliesCommitted, snapshotsAreCommitted } from './snapshots.ts';
 type View = SystemView<RaftLocal, Past>;
 type RaftProperty = ActorProperty<RaftLocal, Past>;
 
-/** The properties of the Raft paper (figure 3), the promises to clients, and examples that show that something happens. */
+/**
+ * Returns the properties to check: those from Figure 3 of the Raft paper, the client guarantees, and `sometimes` properties that confirm interesting
+ * situations are reached.
+ */
 export function raftProperties(scope: RaftScope): RaftProperty[] {
   const liveness: RaftProperty[] = [sometimes('Election Liveness', leads)];
   if (scope.broadcasts + scope.retries > 0) liveness.push(sometimes('Log Liveness', hasDelivered));
@@ -46,12 +49,12 @@ export function raftProperties(scope: RaftScope): RaftProperty[] {
   ];
 }
 
-/** No broken invariant has stopped a node. Every scope has this property, because the others say little about nodes that have stopped. */
+/** No node has stopped on an invariant violation. Every scope includes this property, because the other properties say little about stopped nodes. */
 const noBrokenInvariant = always('No Broken Invariant', ({ nodes }) =>
   nodes.every(({ local }) => local.failed === null),
 );
 
-/** A message without a stamp is committed once. A message with a stamp is delivered once on each node. */
+/** An unstamped message is committed at most once. A stamped message is delivered at most once per node. */
 const noDuplicates = always('No Duplicates', ({ nodes, past }) => {
   const once = ({ local: { delivered } }: ActorView<RaftLocal>) =>
     delivered.every((number, at) => !isStampedNumber(number) || delivered.indexOf(number) === at);
@@ -59,15 +62,14 @@ const noDuplicates = always('No Duplicates', ({ nodes, past }) => {
 });
 
 /**
- * The situations that the search should reach in this scope, such as an answered read. If the search misses one, it has not tested the other
- * properties in that situation.
+ * The situations that the search should reach in this scope, such as an answered read. If the search never reaches one, the other properties were not
+ * tested in that situation.
  */
 function examplesOf(scope: RaftScope): RaftProperty[] {
   const { nodes, members, maxTerm, reads, crashes, recovers, lostWrites, retries, changes, transfers } = scope;
   const restarts = crashes > 0 && recovers;
   return [
-    // The entries of a deposed leader are overwritten only if a majority without this leader elects another one. This takes three members and two
-    // terms.
+    // A deposed leader's entries are overwritten only if a majority that excludes it elects a new leader. That requires three members and two terms.
     ...(maxTerm > 1 && members > 2 ? [sometimes('Deposed Leader Overwritten', ({ local }) => local.truncated)] : []),
     ...(maxTerm > 1 && (nodes > 1 || restarts) ? [sometimes('Committed Outlives Leader', leadsWithOlder)] : []),
     ...(restarts && lostWrites ? [sometimes('Lost Write Recovered', hasLostNoop)] : []),
@@ -111,14 +113,14 @@ function deliversInOrder({ local }: ActorView<RaftLocal>): boolean {
   return local.misdelivered === null;
 }
 
-/** Whether the node leads and has an entry that was committed in an earlier term. */
+/** Whether the node is a leader and holds an entry that was committed in an earlier term. */
 function leadsWithOlder(node: ActorView<RaftLocal>, { committed }: Past): boolean {
   const { state } = node.local;
   const first = committed[0];
   return leads(node) && first !== undefined && first.term < state.term && has(state, 1, first.entry);
 }
 
-/** Whether the node led this term and appended a no-op, and now runs without that entry. Only a crash can cause this. */
+/** Whether the node appended a no-op as leader of its current term, but is now running without that entry. Only a crash can cause this. */
 function hasLostNoop({ id, up, local }: ActorView<RaftLocal>, { leaders }: Past): boolean {
   const { role, term, log, logStart } = local.state;
   if (!up || role.name === 'leader' || logStart.term === term || log.some((entry) => entry.term === term)) return false;
@@ -146,7 +148,7 @@ function leadersAreComplete({ nodes, past: { committed } }: View): boolean {
   });
 }
 
-/** As in raft-lite's model: no two nodes lead the same term at the same time. */
+/** As in raft-lite's model: no two nodes are simultaneously leader of the same term. */
 function oneLeaderATerm({ nodes }: View): boolean {
   for (let a = 0; a < nodes.length; a++) {
     for (let b = a + 1; b < nodes.length; b++) {
@@ -158,7 +160,7 @@ function oneLeaderATerm({ nodes }: View): boolean {
   return true;
 }
 
-/** As in raft-lite's model: two nodes have delivered the same, as far as both have delivered anything. */
+/** As in raft-lite's model: any two nodes agree on every position that both have delivered. */
 function sameDeliveries({ nodes }: View): boolean {
   let longest = nodes[0] as ActorView<RaftLocal>;
   for (const node of nodes) if (node.local.state.commitIndex > longest.local.state.commitIndex) longest = node;
@@ -172,7 +174,7 @@ function sameDeliveries({ nodes }: View): boolean {
   });
 }
 
-/** Whether the log has the entry, or a snapshot covers it. */
+/** Whether the entry is in the log or is covered by a snapshot. */
 function has({ log, logStart }: PlainState, index: number, entry: Entry): boolean {
   return index <= logStart.index || sameEntry(entry, log[index - logStart.index - 1]);
 }

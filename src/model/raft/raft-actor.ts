@@ -12,13 +12,13 @@ import { Run } from './node-run.ts';
 import { beginningOf, initialMembers, type Protocol, type RaftScope } from './scope.ts';
 
 /**
- * A node of the model: the real protocol core, driven as by raft/driver.ts. An effect that waits for a write happens
- * once the disk has synced that write.
+ * A node in the model. It runs the real protocol core and drives it the same way raft/driver.ts does. An effect that waits on a write runs once the
+ * disk has synced that write.
  *
- * A crash loses everything but the disk. The disk keeps any number of the first unsynced writes, because the log is
- * written in order, and perhaps the unfinished snapshot, which is a file of its own.
+ * Only the disk survives a crash. The log is written in order, so the disk may keep any prefix of the unsynced writes. A pending snapshot is a
+ * separate file, and may or may not survive.
  *
- * Time stands still, so a node has heard from its leader recently until its own election time-out.
+ * Time does not advance, so a node considers its leader recently heard from until its own election timeout fires.
  */
 export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
   readonly #scope: RaftScope;
@@ -51,8 +51,8 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
   }
 
   /**
-   * The reaction to a client's request or to the order to take a snapshot. Null if the node refuses it. A node that
-   * knows no leader refuses requests, and the client asks again later.
+   * Handles a client request or an instruction to take a snapshot. Returns null if the node refuses the input. A node with no known leader refuses
+   * requests, and the client retries later.
    */
   input(id: number, local: RaftLocal, input: RaftInput): Reaction<RaftLocal, Message> | null {
     if (local.failed !== null) return null;
@@ -120,7 +120,7 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
     return run.finish();
   }
 
-  /** Starts a snapshot. Null if another one is unfinished, or if nothing was committed since the last one. */
+  /** Starts a snapshot. Returns null if one is already in progress, or if nothing has been committed since the last one. */
   #takeSnapshot(id: number, local: RaftLocal): Reaction<RaftLocal, Message> | null {
     const { state, snapshotWrites } = local;
     const isSaving = snapshotWrites.some(({ origin }) => origin === 'here');
@@ -135,7 +135,7 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
     return new Run(this.#scope, this.#protocol, this.#names, stateOf(local, this.#config(id)), local);
   }
 
-  /** Whether the message would start an election beyond the last term of the scope. The model never delivers such a message. */
+  /** Whether the message would start an election past the scope's `maxTerm`. The model never delivers such a message. */
   #isBeyond({ state }: RaftLocal, message: Message): boolean {
     return message.kind === 'timeout-now' && Math.max(state.term, message.term) >= this.#scope.maxTerm;
   }
@@ -145,17 +145,14 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
   }
 }
 
-/** The nodes to which a leader may transfer its leadership. */
+/** Returns the nodes to which a leader may transfer leadership. */
 export function transfereesOf(scope: RaftScope, id: number, { state, transfers }: RaftLocal): string[] {
   if (state.role.name !== 'leader' || transfers >= scope.transfers) return [];
   const voters = votersOf(state.configurations.at(-1)?.configuration ?? []);
   return voters.filter((transferee) => transferee !== nodeNames(scope.nodes)[id]);
 }
 
-/**
- * The step with the number `choice`. The syncs of the disk have the first numbers, then comes the storing of a snapshot, and then the transfers of
- * the leadership.
- */
+/** Decodes `choice` into a step. Choices are numbered in this order: disk syncs, storing a snapshot, leadership transfers. */
 export function chosen({ writes, snapshotWrites }: RaftLocal, choice: number): Chosen {
   if (choice < writes.length) return { kind: 'sync', count: choice + 1 };
   const stores = snapshotWrites.length > 0 ? 1 : 0;
@@ -175,14 +172,14 @@ function eventOf(input: Exclude<RaftInput, { kind: 'snapshot' }>): Event {
   return { type: 'request', asked: [{ requestId, request: input.request }] };
 }
 
-/** The time that the protocol core gets with each event, in milliseconds. Time stands still in the model. */
+/** The time passed to the protocol core with each event, in milliseconds. Time does not advance in the model. */
 const nowMs = 0;
 
 function knowsLeader({ role }: PlainState): boolean {
   return role.name === 'leader' || (role.name === 'follower' && role.leader !== null);
 }
 
-/** The protocol's configuration for each node. */
+/** Returns the protocol settings for each node. */
 export function configsOf(scope: RaftScope): ProtocolConfig[] {
   const { nodes, members, entriesPerMessage, keptEntries, preVote, checkQuorum } = scope;
   return nodeNames(nodes).map((id, at) => ({
@@ -199,8 +196,8 @@ export function configsOf(scope: RaftScope): ProtocolConfig[] {
 }
 
 /**
- * Settings of the protocol that are the same in every scope. Limits are small, so that a short path fills the window of
- * replication, and a snapshot has several pieces.
+ * Protocol settings shared by every scope. The limits are small so that even a short path fills the replication window and every snapshot spans
+ * several chunks.
  */
 const constants = {
   newLogId: null,
@@ -213,7 +210,7 @@ const constants = {
   leaseMs: null,
 };
 
-/** The disks that a crash may leave, each in words: any number of the first unfinished items may be complete. */
+/** Returns the possible disk contents after a crash, each with a description. Any prefix of the pending writes may have completed. */
 function disksAfterCrash<T>(
   disk: DiskContent,
   given: readonly T[],

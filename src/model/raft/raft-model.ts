@@ -16,10 +16,7 @@ import { raftWords } from './words.ts';
 
 export type RaftModel = ActorModel<RaftLocal, Message, RaftInput, Past>;
 
-/**
- * Makes a model of the real protocol core, which gets events in every order that the scope allows. Tests pass other
- * protocols, which have planted mistakes.
- */
+/** Creates a model of the real protocol core that explores every event order the scope allows. Tests pass in protocols with planted bugs. */
 export function raftModel(
   scope: RaftScope,
   protocol: Protocol = { step, recover },

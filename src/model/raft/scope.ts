@@ -5,60 +5,60 @@ import type { recover } from '../../raft/protocol/step.ts';
 import type { NetworkKind } from '../actors/actor.ts';
 import type { DiskContent } from './disk.ts';
 
-/** The limits of the model. Smaller limits make a complete search faster. */
+/** The bounds of the model. Smaller bounds make an exhaustive search faster. */
 export interface RaftScope {
   readonly nodes: number;
-  /** The number of initial members, which are the first nodes. Clients may add the others. */
+  /** The number of initial members. The first `members` nodes form the initial configuration, and clients may add the rest. */
   readonly members: number;
   readonly network: NetworkKind;
   readonly lossy: boolean;
-  /** The number of messages that clients broadcast. Any node may get each. */
+  /** The number of messages that clients broadcast. Each may be submitted to any node. */
   readonly broadcasts: number;
-  /** The number of reads. Any node may get each. */
+  /** The number of reads. Each may be submitted to any node. */
   readonly reads: number;
   /**
-   * The number of messages that a client sends in its session, which is open from the start. It may send each message twice, and each time to any
-   * node.
+   * The number of messages that a client sends in its session, which is open from the start. The client may send each message twice, and each attempt
+   * may go to any node.
    */
   readonly retries: number;
   /** The number of snapshots that nodes take. */
   readonly snapshots: number;
-  /** The configurations that clients may ask for, one after the other. */
+  /** The configurations that clients may request, in order. */
   readonly changes: readonly Configuration[];
-  /** The most requests for a transfer of leadership in a term. */
+  /** The maximum number of leadership transfer requests per term. */
   readonly transfers: number;
   /** The maximum number of crashes. */
   readonly crashes: number;
-  /** Whether crashed nodes may start again. */
+  /** Whether crashed nodes may restart. */
   readonly recovers: boolean;
-  /** Whether writes take time, so that a crash may lose the latest ones. Otherwise they are durable at once. */
+  /** Whether writes take time, in which case a crash may lose the most recent ones. If false, writes are durable immediately. */
   readonly lostWrites: boolean;
   /** The last term in which an election may start. */
   readonly maxTerm: number;
-  /** The most heartbeats of a leader in a term. */
+  /** The maximum number of heartbeats that a leader sends per term. */
   readonly heartbeats: number;
   /** The maximum number of entries in a message. */
   readonly entriesPerMessage: number;
-  /** The number of entries that a node keeps in memory before a snapshot. */
+  /** The number of entries preceding a snapshot that a node keeps in memory. */
   readonly keptEntries: number;
   readonly preVote: boolean;
   readonly checkQuorum: boolean;
   /** The initial disks and committed entries. Null for empty disks. */
   readonly beginning: Beginning | null;
   readonly symmetry: boolean;
-  /** Limits the model to the events and properties of raft-lite's model: see `raftLite`. Null for the whole model. */
+  /** Restricts the model to the events and properties of raft-lite's model (see `raftLite`). Null selects the full model. */
   readonly compat: 'raft-lite' | null;
 }
 
-/** A state that a longer run may leave. It shortens the path to a late event. */
+/** A starting state that a longer run could have produced. It shortens the path to events that would otherwise occur late. */
 export interface Beginning {
-  /** The disk of each node. */
+  /** Each node's disk. */
   readonly disks: readonly DiskContent[];
-  /** The committed entries that snapshots cover. The model cannot learn them from later commits. */
+  /** The committed entries covered by snapshots. The model cannot infer them from later commits. */
   readonly committed: readonly Entry[];
 }
 
-/** The functions of the protocol that the model checks. Tests replace them by functions with a planted mistake. */
+/** The protocol functions that the model checks. Tests substitute versions with a planted bug. */
 export interface Protocol {
   readonly step: Step;
   readonly recover: typeof recover;
@@ -90,9 +90,9 @@ export const defaultScope: RaftScope = {
 };
 
 /**
- * The same events as in the model of raft-lite 0.2.7. Each node gets one broadcast, as soon as it accepts one. A minority of the nodes may crash, and
- * they never start again. Disks lose nothing. The event of a timer does not set the same timer again, so a candidate starts only one election, and a
- * leader sends only one heartbeat.
+ * Returns a scope with the same events as the model in raft-lite 0.2.7. Each node receives one broadcast as soon as it can accept one. A minority of
+ * the nodes may crash, and crashed nodes never restart. Disks never lose writes. A timer that fires does not rearm itself, so a candidate starts only
+ * one election and a leader sends only one heartbeat.
  */
 export function raftLite(nodes: number, network: NetworkKind, symmetry: boolean): RaftScope {
   return {
@@ -117,8 +117,8 @@ export function initialMembers({ members }: RaftScope): Configuration {
 }
 
 /**
- * The initial disks and committed entries. Null if the disks are empty. If a client has a session from the start, the second entry of each log has
- * opened the session, in term 1.
+ * Returns the initial disks and committed entries, or null if the disks are empty. If a client starts with a session, every initial member's log
+ * opens that session at index 2, in term 1.
  */
 export function beginningOf(scope: RaftScope): Beginning | null {
   if (scope.beginning !== null || scope.retries === 0) return scope.beginning;

@@ -7,7 +7,7 @@ import type { RaftLocal } from './local-state.ts';
 import type { Past } from './past.ts';
 import { initialMembers, type RaftScope } from './scope.ts';
 
-/** Whether every snapshot, also an unfinished one, and the start of every log agree with the committed entries. */
+/** Whether every snapshot (including pending ones) and the start of every log agree with the committed entries. */
 export function snapshotsAreCommitted(scope: RaftScope): (system: SystemView<RaftLocal, Past>) => boolean {
   return ({ nodes, past: { committed } }) =>
     nodes.every(({ local: { state, disk, snapshotWrites } }) => {
@@ -33,7 +33,7 @@ function standsFor({ snapshot, data }: StoredSnapshot, committed: Committed, sco
   );
 }
 
-/** Whether the application has exactly the messages up to the node's commit index, each once and in order. */
+/** Whether the application has received exactly the messages up to the node's commit index, in order and without duplicates. */
 export function appliesCommitted({ local }: ActorView<RaftLocal>, { committed }: Past): boolean {
   const { delivered, state } = local;
   const { messages, upTo } = meaningOf(committed);

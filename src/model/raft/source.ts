@@ -7,11 +7,11 @@ import type { RaftScope } from './scope.ts';
 
 export interface RaftParameters {
   readonly scope: RaftScope;
-  /** The name of a planted bug of the protocol; null for none. */
+  /** The name of the bug to plant in the protocol, or null for none. */
   readonly bug: string | null;
 }
 
-/** The factory that threads call to make the model: see `ModelSource`. */
+/** The factory that threads call to create the model. See `ModelSource`. */
 export function raftOf({ scope, bug }: RaftParameters, memory?: unknown): RaftModel {
   const planted =
     bug === null

@@ -8,9 +8,8 @@ import type { Past } from './past.ts';
 import type { RaftScope } from './scope.ts';
 
 /**
- * Renames the nodes in every value. The core treats all members alike, and uses their order only to iterate over
- * them. Requests are not renamed, except with `compat`, where each node has a request of its own. `isSymmetric` says
- * which scopes allow this.
+ * Renames the nodes in every value. The protocol core treats all members identically, and uses their order only for iteration. Requests are renamed
+ * only with `compat`, where each node has its own request. `isSymmetric` determines which scopes allow renaming.
  */
 export function raftSymmetry(scope: RaftScope): ActorSymmetry<RaftLocal, Message, RaftInput, Past> {
   const renamings = new Map<readonly number[], Renaming>();
@@ -32,17 +31,17 @@ export function raftSymmetry(scope: RaftScope): ActorSymmetry<RaftLocal, Message
   };
 }
 
-/** Whether the nodes of a scope may be renamed, because all of them are members at all times. */
+/** Whether a scope's nodes may be renamed. This requires every node to be a member at all times. */
 export function isSymmetric({ nodes, members, changes }: RaftScope): boolean {
   return members === nodes && changes.length === 0;
 }
 
-/** The fields that have the numbers of requests. */
+/** The fields that hold request IDs. */
 const requestFields: readonly string[] = ['requestId', 'forwarded', 'delivered'];
-/** The fields that have all members, sorted by name. A renaming does not change them. */
+/** The fields that list all members, sorted by name. Renaming leaves them unchanged. */
 const memberFields: readonly string[] = ['configuration', 'members', 'target'];
 
-/** Renames nodes in plain data: in each text, and in the lists that have an order of nodes. */
+/** Renames nodes in plain data. This affects every string, as well as lists that are ordered by node. */
 class Renaming {
   readonly #permutation: readonly number[];
   readonly #renamesRequests: boolean;
@@ -55,7 +54,7 @@ class Renaming {
     this.#names = new Map(names.map((name, id) => [name, names[permutation[id] as number] as string]));
   }
 
-  /** Renames the nodes in a value. `field` is the name of the field that has the value, directly or in a list. */
+  /** Renames the nodes in a value. `field` names the field that holds the value, either directly or as a list item. */
   of(value: unknown, field: string): unknown {
     if (typeof value === 'string') return value.replace(/\bn\d+\b/g, (name) => this.#names.get(name) ?? name);
     if (typeof value === 'number') return requestFields.includes(field) ? this.#request(value) : value;
@@ -66,11 +65,11 @@ class Renaming {
     }
     const items = value.map((item) => this.of(item, field));
     if (field === 'votes') return items.sort();
-    // The list `progress` has an item for each member, in the order of the members. So a renaming moves its items.
+    // `progress` holds one item per member, in member order, so renaming must also reorder its items.
     return field === 'progress' ? items.map((_, id) => items[this.#permutation.indexOf(id)]) : items;
   }
 
-  /** Renames the number of a request. Only needed with `compat`, where node `id` has the request `id + 1`, whose payload is that number. */
+  /** Renames a request ID. This is needed only with `compat`, where node `id` owns request `id + 1` and the payload equals the request ID. */
   #request(requestId: number): number {
     return this.#renamesRequests ? (this.#permutation[requestId - 1] as number) + 1 : requestId;
   }

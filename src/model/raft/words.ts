@@ -44,7 +44,7 @@ function inputWords(input: RaftInput): string {
   }
 }
 
-/** Notes for a diagram about a step of a node: changes of its role, term, log and commit index, and errors. */
+/** Returns diagram notes for a node's step: any errors, and changes to its role, term, log or commit index. */
 function notes(before: RaftLocal, after: RaftLocal): string[] {
   const was = before.state;
   const is = after.state;

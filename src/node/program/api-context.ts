@@ -17,10 +17,10 @@ export interface ApiContext {
   readonly carryOut: CarryOut;
 }
 
-/** Carries out the call of a procedure. Planted bugs replace the correct function, `carriedOut`. */
+/** Executes a procedure call. `carriedOut` is the correct implementation, and planted bugs replace it. */
 export type CarryOut = (context: ApiContext, call: ProcedureCall) => Promise<ProcedureResult>;
 
-/** Answers a request. A RaftError that it throws becomes an error response. */
+/** Handles a request. A thrown RaftError becomes an error response. */
 export type Route = (context: ApiContext, request: ApiRequest) => Promise<ApiResponse>;
 
 export function queryOf(path: string): URLSearchParams {
@@ -32,17 +32,17 @@ export async function readBarrier({ messages }: ApiContext): Promise<void> {
   try {
     await messages.read();
   } catch (error) {
-    // The error is definite, which means that the request had no effect. A read never has one.
+    // A read never has side effects, so mark the error as definite, meaning that the request had no effect.
     throw error instanceof RaftError ? new RaftError(error.code, error.message, true) : error;
   }
 }
 
-/** The body of a response with a status of 400 or more. */
+/** The body of an error response (status 400 or above). */
 export interface ApiError {
   readonly error: { readonly code: string; readonly message: string; readonly definite: boolean };
 }
 
-/** Makes the response to a request that is refused, and so certainly had no effect. */
+/** Creates the response for a refused request, which definitely had no effect. */
 export function refusal(status: number, code: string, message: string): ApiResponse {
   return { status, body: { error: { code, message, definite: true } } satisfies ApiError };
 }

@@ -16,10 +16,13 @@ import { encodeSnapshot, type NodeState, type Snapshot } from './node-state.ts';
 import { clientPort, type NodeSettings, requestTimeoutMs } from './settings.ts';
 import { StoredState } from './stored-state.ts';
 
-/** Broadcasts messages, waits for their results, and waits until the state is recent enough for a read. */
+/**
+ * The operations for accessing the replicated state: broadcasting a message, awaiting its result, and waiting until the state is fresh enough to
+ * read.
+ */
 export type StateAccess = Pick<Raft<ChangeResult>, 'apply' | 'broadcast' | 'read'>;
 
-/** A way in which a program can use the Raft library. */
+/** One way for a program to use the Raft library. */
 export interface NodeApplication {
   readonly stateMachine: AnyStateMachine<ChangeResult> | null;
   /** Called when the node has started. */
@@ -37,9 +40,9 @@ interface Place {
     readonly watch: NodeObserver | null;
   };
   readonly state: NodeState;
-  /** The state as a state machine, with the planted bug if there is one. */
+  /** The state wrapped as a state machine, including the planted bug, if any. */
   readonly machine: StateMachine<ChangeResult>;
-  /** Ends the process, because the node has failed. */
+  /** Exits the process after the node has failed. */
   readonly broken: (error: Error) => void;
 }
 
@@ -73,7 +76,7 @@ const makers: Readonly<Record<NodeSettings['application'], (place: Place) => Pro
       stateMachine: null,
       started: (raft) => {
         node = raft;
-        // The last life may have ended between a write of the state and the report of it.
+        // The previous process may have exited after writing the state but before reporting the write.
         if (stored.position > 0) {
           place.ports.watch?.kept(stored.position);
           raft.trim(stored.position);
@@ -91,15 +94,12 @@ function placeOf({ settings, ports: { clock, disk }, state }: Place) {
   return { clock, disk, directory: `${settings.dataDirectory}-state`, state };
 }
 
-/**
- * The maximum number of unused bytes that are added to a snapshot. With so many bytes, a snapshot is sent in several pieces even if the limits are
- * the defaults.
- */
+/** The maximum number of filler bytes added to a snapshot. This is enough to split a snapshot into several chunks even under the default limits. */
 const mostFreeBytes = 200_000;
 
 /**
- * Makes a state machine that stores its state on disk itself, and gives its snapshots in pieces. The bytes of the same state differ from node to
- * node, like the pages of a database.
+ * Creates a state machine that persists its own state and streams its snapshots in chunks. As with database pages, the same state has different bytes
+ * on different nodes.
  */
 function streamed({ settings, machine }: Place, stored: StoredState): StreamedStateMachine<ChangeResult> {
   const random = seededRandom(settings.seed).fork(`pages of ${settings.node}`);
@@ -138,7 +138,8 @@ async function* pagesOf(parts: readonly Uint8Array[], pageBytes: number): AsyncG
 }
 
 /**
- * Changes every 16th byte by `key`, so that pieces of different snapshots do not fit together. A second call with the same key restores the bytes.
+ * XORs every 16th byte with `key`, so that chunks from different snapshots cannot be combined. Calling it again with the same key restores the
+ * original bytes.
  */
 function scrambled(bytes: Uint8Array, key: number): Uint8Array {
   const changed = bytes.slice();
@@ -146,13 +147,13 @@ function scrambled(bytes: Uint8Array, key: number): Uint8Array {
   return changed;
 }
 
-/** A random length of at most `most`. Lengths with few binary digits are about as likely as those with many. */
+/** Returns a random length of at most `most`. The distribution is roughly log-uniform, so every bit length is about equally likely. */
 export function randomBytesUpTo(most: number, random: Random): number {
   const digits = random.integer(0, 32 - Math.clz32(most));
   return Math.min(most, random.integer(0, (1 << digits) - 1));
 }
 
-/** Sends the messages of the node's clients in a session, so that none is delivered twice. */
+/** Sends client messages within a session owned by this node, so that none is delivered twice. */
 class InSession implements StateAccess {
   readonly #raft: Raft<ChangeResult>;
   #session: Promise<Session<ChangeResult>> | null = null;
@@ -165,7 +166,7 @@ class InSession implements StateAccess {
     return this.#raft.read(timeoutMs);
   }
 
-  /** Broadcasts a message. If it has a stamp, it belongs to a session of the client, and needs no session of this node. */
+  /** Broadcasts a message. A stamped message already belongs to the client's own session, so it bypasses the node's session. */
   async broadcast(payload: Uint8Array, timeoutMs?: number, stamp?: Stamp): Promise<number> {
     if (stamp !== undefined) return this.#raft.broadcast(payload, timeoutMs, stamp);
     return this.#within((session) => session.broadcast(payload, timeoutMs));
@@ -194,12 +195,15 @@ class InSession implements StateAccess {
   }
 }
 
-/** The number of results that a node keeps for its callers. A caller may learn the position of its message only after the message was applied. */
+/**
+ * The number of results that a node retains for its callers. A caller might not learn its message's position until after the message has been
+ * applied.
+ */
 const keptResults = 1000;
 const copyTimeoutMs = 2000;
 const copyPauseMs = 100;
 
-/** Applies the deliveries of a node to a database, which takes the place of a state machine. */
+/** Applies a node's deliveries to a database, which is used instead of a state machine. */
 class Follower implements StateAccess {
   readonly #raft: Raft<ChangeResult>;
   readonly #place: Place;
@@ -270,12 +274,12 @@ class Follower implements StateAccess {
     return this.#waiters.until(() => this.#place.state.position >= position || null, limit);
   }
 
-  /** Copies the state of another member. This is necessary if the log of this node no longer has the next messages. */
+  /** Copies another member's state. This is needed when this node's log no longer contains the next messages to apply. */
   async #copyFromOther(): Promise<void> {
     const { state, ports, settings } = this.#place;
     const { clock, client } = ports;
     for (;;) {
-      // The addresses in the log are not used: if this cluster is a copy of another, they are those of the other.
+      // Do not use the addresses in the log. If this cluster is a copy, they point to the original cluster.
       const known = [
         ...Object.values(this.#raft.status().clientAddresses),
         ...settings.members.map(({ host }) => formatAddress({ host, port: clientPort })),
@@ -299,7 +303,7 @@ function unknownResult(position: number): RaftError {
   return new RaftError('result-unknown', `message ${position} is committed, but its result is unknown: ${why}`, false);
 }
 
-/** The state of the node at this address. Null if it does not answer. */
+/** Fetches the state of the node at `address`. Resolves to null if the node does not respond. */
 function answerOf(clock: Clock, client: RequestClient, address: string): Promise<ApiResponse | null> {
   const request = { method: 'GET', path: '/state' } as const;
   return promised<ApiResponse>(clock, (done) => client.call(parseAddress(address), request, copyTimeoutMs, done)).catch(

@@ -3,19 +3,22 @@ import type { Effect, Event, Step, Transition } from '../../raft/protocol/events
 import type { ClientRequest, Configuration, Entry } from '../../raft/protocol/messages.ts';
 import type { State } from '../../raft/protocol/state.ts';
 
-/** A bug that changes the transitions of the correct protocol. */
+/** A bug that alters the correct protocol's state transitions. */
 export interface ProtocolBug extends BugDescription {
   readonly of: 'protocol';
   plant(step: Step): Step;
 }
 
-/** Planted bug: a leader acknowledges a broadcast as soon as it has appended it. If it is deposed before replicating it, the message is lost. */
+/**
+ * Planted bug: a leader acknowledges a broadcast as soon as the entry is appended. If the leader is deposed before replicating the entry, the message
+ * is lost.
+ */
 const lostAck: ProtocolBug = {
   of: 'protocol',
   name: 'lost-ack',
   summary: 'the leader acknowledges a broadcast before it is replicated',
   workload: 'broadcast',
-  // A leader loses acknowledged messages only while it is cut off from the other nodes and has not noticed this. So leaders are cut off often.
+  // A leader loses acknowledged messages only while it is isolated and has not yet noticed, so isolate the leader frequently.
   nemeses: ['partition:shape=isolate-leader:every=4:for=2'],
   plant: (step) => (state, event) => {
     const next = step(state, event);
@@ -39,12 +42,12 @@ const lostAck: ProtocolBug = {
   },
 };
 
-/** The position of the message in the log entry `index`, if the log stays as it is until the entry is committed. */
+/** Returns the position that the message at log index `index` will have, assuming the log does not change before that entry commits. */
 function positionOf({ log, commitIndex, applied }: State, index: number): number {
   return applied.position + log.slice(commitIndex + 1, index).filter(({ kind }) => kind === 'message').length;
 }
 
-/** Planted bug: every node answers reads from its own state, without asking whether more was committed. */
+/** Planted bug: every node serves reads from its local state, without checking for newer commits. */
 const staleRead: ProtocolBug = {
   of: 'protocol',
   name: 'stale-read',
@@ -58,13 +61,13 @@ const staleRead: ProtocolBug = {
   },
 };
 
-/** Planted bug: a node forgets its vote at once. So a term may have two leaders, and each ignores the other. */
+/** Planted bug: a node immediately forgets its vote. A term can therefore have two leaders, each ignoring the other. */
 const forgottenVote: ProtocolBug = {
   of: 'protocol',
   name: 'forgotten-vote',
   summary: 'a node forgets whom it has voted for, so that a term may have two leaders',
   workload: 'broadcast',
-  // Two nodes must become candidates at almost the same time, so the range of their time-outs is small.
+  // Two nodes must become candidates almost simultaneously, so use a narrow election timeout range.
   nemeses: ['kill:target=leader:every=3:for=1'],
   nodeOptions: { electionTimeoutMs: [300, 305] },
   plant: (step) => (state, event) => {
@@ -79,8 +82,8 @@ const forgottenVote: ProtocolBug = {
 };
 
 /**
- * Planted bug: a leader changes the members in one step. Removed members are not told, and if they are a majority of the old members, they elect
- * another leader. Joint consensus (section 6 of the Raft paper) prevents this.
+ * Planted bug: a leader changes the membership in a single step. Removed members are not notified, and they elect another leader if they form a
+ * majority of the old configuration. Joint consensus (section 6 of the Raft paper) prevents this.
  */
 const hastyMembership: ProtocolBug = {
   of: 'protocol',
@@ -95,7 +98,7 @@ const hastyMembership: ProtocolBug = {
   },
 };
 
-/** Replaces the joint configuration, which is the last log entry, by the configuration with only the new members. */
+/** Replaces the joint configuration in the last log entry with a configuration containing only the new members. */
 function settledAtOnce({ state, effects }: Transition, joint: Configuration): Transition {
   const settled = settledConfiguration(joint);
   const swapped = (entries: readonly Entry[]): readonly Entry[] =>
@@ -127,7 +130,7 @@ function settledAtOnce({ state, effects }: Transition, joint: Configuration): Tr
   };
 }
 
-/** Planted bug: a node skips the first log entry after a snapshot, both after a restart and after a snapshot from the leader. */
+/** Planted bug: a node skips the first log entry after a snapshot, both on restart and when installing a snapshot from the leader. */
 const forgetfulSnapshot: ProtocolBug = {
   of: 'protocol',
   name: 'forgetful-snapshot',
@@ -154,13 +157,13 @@ const forgetfulSnapshot: ProtocolBug = {
   },
 };
 
-/** Planted bug: a leader forgets the sessions that were opened before its term. So it accepts messages again that its predecessor has committed. */
+/** Planted bug: a leader forgets sessions opened before its term, so it accepts duplicates of messages that its predecessor already committed. */
 const forgottenSessions: ProtocolBug = {
   of: 'protocol',
   name: 'forgotten-sessions',
   summary: 'a new leader does not know the sessions of before, so a message that is sent again is delivered twice',
   workload: 'sessions',
-  // These faults make leaders step down before they have answered. Clients then repeat their messages.
+  // These faults make leaders step down before responding, which causes clients to retry.
   nemeses: ['kill:every=3:for=1', 'transfer:every=3:hops=10'],
   plant: (step) => (state, event) => {
     const { role } = state;
@@ -178,8 +181,8 @@ const forgottenSessions: ProtocolBug = {
 };
 
 /**
- * Planted bug: a node confirms log entries before it has synced them. If a majority loses its power, acknowledged messages are lost. The leader's own
- * confirmation never leaves it early, so this takes several nodes.
+ * Planted bug: a node acknowledges log entries before syncing them. If a majority loses power, acknowledged messages are lost. The leader never
+ * counts its own entries early, so the bug requires several nodes.
  */
 const earlyAck: ProtocolBug = {
   of: 'protocol',
@@ -207,8 +210,8 @@ export const protocolBugs: readonly ProtocolBug[] = [
 ];
 
 /**
- * Planted bug: elections need every vote, and a leader steps down if one member does not answer. So one failed node stops the cluster. The nodes
- * never contradict each other, so the model checker cannot find this bug.
+ * Planted bug: elections require a unanimous vote, and a leader steps down if any member stops responding. A single failed node therefore halts the
+ * cluster. The nodes never contradict each other, so the model checker cannot find this bug.
  */
 export const unanimousQuorum: ProtocolBug = {
   of: 'protocol',
@@ -219,7 +222,7 @@ export const unanimousQuorum: ProtocolBug = {
   plant: (step) => (state, event) => {
     const candidate = withVote(state, event);
     const voters = votersOf(latestConfiguration(state));
-    // The correct protocol elects a leader as soon as it has a majority of the votes. So the votes are kept from it until the last one has arrived.
+    // The correct protocol elects a leader as soon as it has a majority, so withhold the votes from it until the last one arrives.
     if (candidate !== null && !voters.every((voter) => candidate.votes.includes(voter))) {
       return { state: { ...state, role: candidate }, effects: [] };
     }
@@ -229,7 +232,7 @@ export const unanimousQuorum: ProtocolBug = {
 
 type Candidate = State['role'] & { readonly name: 'candidate' | 'pre-candidate' };
 
-/** The candidate together with the vote that the event brings. Null if the event brings no vote for this candidate. */
+/** Returns the candidate role with the event's vote added, or null if the event carries no vote for this candidate. */
 function withVote({ role, term }: State, event: Event): Candidate | null {
   if (event.type !== 'receive' || (role.name !== 'candidate' && role.name !== 'pre-candidate')) return null;
   const { from, message } = event;
@@ -240,7 +243,7 @@ function withVote({ role, term }: State, event: Event): Candidate | null {
   return isVote ? { ...role, votes: [...role.votes, from] } : null;
 }
 
-/** Changes the state of a leader so that all voters seem to be silent if one of them is. */
+/** Modifies a leader's state so that all voters appear unresponsive if any one of them is. */
 function silentTogether(state: State, voters: readonly string[]): State {
   const { role, config } = state;
   if (role.name !== 'leader') return state;
@@ -257,10 +260,10 @@ function silentTogether(state: State, voters: readonly string[]): State {
 export interface BugDescription {
   readonly name: string;
   readonly summary: string;
-  /** A workload and nemeses that reveal the bug. */
+  /** The workload and nemeses that expose the bug. */
   readonly workload: string;
   readonly nemeses: readonly string[];
-  /** Options of the nodes that reveal the bug more often. Options of the user take precedence. */
+  /** Node options that make the bug more likely to appear. User-specified options take precedence. */
   readonly nodeOptions?: {
     readonly electionTimeoutMs?: readonly [lowest: number, highest: number];
     readonly snapshotEvery?: number;

@@ -11,7 +11,7 @@ import { decodeSnapshot, encodeSnapshot, type Snapshot } from './node-state.ts';
 import type { NodeSettings } from './settings.ts';
 import type { TransactionPlanner } from './transaction-plan.ts';
 
-/** A mistake that real systems have had. It replaces a part of the correct code, to show that the harness finds such mistakes. */
+/** A bug modeled on one found in real systems. It replaces part of the correct code to demonstrate that the harness detects such bugs. */
 export type PlantedBug = ProtocolBug | TransactionBug | ProcedureBug | SnapshotBug | AddressBug;
 
 interface ProcedureBug extends BugDescription {
@@ -19,7 +19,7 @@ interface ProcedureBug extends BugDescription {
   readonly carryOut: CarryOut;
 }
 
-/** Planted bug: a node reads, modifies and writes the state in separate steps, and overwrites concurrent changes. */
+/** Planted bug: a node performs a non-atomic read-modify-write, overwriting concurrent changes. */
 const lostUpdate: ProcedureBug = {
   of: 'procedures',
   name: 'lost-update',
@@ -35,7 +35,10 @@ const lostUpdate: ProcedureBug = {
   },
 };
 
-/** Planted bug: a node repeats a change whose answer was lost. So the change may take effect twice, or after it was said to have failed. */
+/**
+ * Planted bug: a node retries a change whose response was lost. The change may therefore take effect twice, or take effect after being reported as
+ * failed.
+ */
 const blindRetry: ProcedureBug = {
   of: 'procedures',
   name: 'blind-retry',
@@ -61,8 +64,8 @@ interface TransactionBug extends BugDescription {
 }
 
 /**
- * Planted bug: transactions read the node's state at their start, and only their writes go through the log. That is snapshot isolation without its
- * check for conflicts, so concurrent writes are missed.
+ * Planted bug: a transaction reads the node's local state when it starts, and only its writes go through the log. This is snapshot isolation without
+ * conflict detection, so concurrent writes are missed.
  */
 const snapshotReads: TransactionBug = {
   name: 'snapshot-reads',
@@ -78,7 +81,7 @@ const snapshotReads: TransactionBug = {
   },
 };
 
-/** Planted bug: a transaction is split into two log entries, so others can see the first half without the second. */
+/** Planted bug: a transaction is split into two log entries, so other transactions can see the first half without the second. */
 const halfApplied: TransactionBug = {
   name: 'half-applied',
   summary: 'a transaction is applied in two parts, so that others see its first without its second',
@@ -92,7 +95,7 @@ const halfApplied: TransactionBug = {
   },
 };
 
-/** Planted bug: a node shows the writes of its own clients before they are replicated. So two nodes see two orders of writes. */
+/** Planted bug: a node exposes its own clients' writes before they are replicated, so different nodes see writes in different orders. */
 const earlyWrites: TransactionBug = {
   name: 'early-writes',
   summary: 'a node shows the writes of its own clients at once, and those of others when they arrive',
@@ -112,7 +115,7 @@ const earlyWrites: TransactionBug = {
   },
 };
 
-/** For each node, by its `ListStore`: the writes of the node's own clients. */
+/** The writes made by each node's own clients, keyed by the node's `ListStore`. */
 const ownWrites = new WeakMap<ListStore, ListStore>();
 
 const transactionBugs: readonly TransactionBug[] = [snapshotReads, halfApplied, earlyWrites];
@@ -122,14 +125,14 @@ interface AddressBug extends BugDescription {
   plant(settings: NodeSettings): NodeSettings['members'];
 }
 
-/** Planted bug: a node keeps using the first addresses of the others, like a program with cached or built-in addresses. */
+/** Planted bug: a node keeps using its peers' original addresses, like a program with cached or hard-coded addresses. */
 const staleAddresses: AddressBug = {
   of: 'addresses',
   name: 'stale-addresses',
   summary: 'a node looks for its peers where they were when the cluster was made, so they lose each other if all move',
   workload: 'broadcast',
   nemeses: ['restart:addresses=new:every=8:for=2'],
-  // The name of a member is also its first address, in simulations and in Docker.
+  // A member's name doubles as its original address, both in simulations and in Docker.
   plant: ({ node, members }) => {
     const own = members.find(({ name }) => name === node)?.host;
     const first = (name: string): string => (name === own ? `${name}.invalid` : name);
@@ -137,7 +140,7 @@ const staleAddresses: AddressBug = {
   },
 };
 
-/** A bug in the snapshots of a node's state. */
+/** A bug in how a node snapshots its state. */
 interface SnapshotBug extends BugDescription {
   readonly of: 'snapshots';
   plant(state: StateMachine<ChangeResult>): StateMachine<ChangeResult>;

@@ -19,15 +19,15 @@ import { decodeSnapshot } from './node-state.ts';
 import { procedures } from './procedures.ts';
 
 /**
- * The client API of a node: JSON over HTTP, made to be used by hand too (src/node/README.md).
+ * A node's client API: JSON over HTTP, designed to be usable by hand as well (src/node/README.md).
  *
- * An error has a status of 400 or more and the body `{"error":{"code","message","definite"}}`; `definite` true means that
- * the request certainly did not and will not take effect.
+ * An error response has a status of 400 or above and the body `{"error":{"code","message","definite"}}`. If `definite` is true, the request did not
+ * take effect and never will.
  */
 export function clientApi(context: ApiContext, broken: (error: Error) => void): ApiHandler {
   return async (request, respond) => {
-    // The promise must come from the clock. In a simulation, virtual time stands still until the code that waits for such a promise has run, but it
-    // does not wait for other promises.
+    // The promise must be created by the clock. A simulation pauses virtual time until the continuations of such promises have run, but it does not
+    // wait for other promises.
     const answer = context.clock.promise<Promise<ApiResponse>>((resolve) => resolve(answerTo(context, request)));
     try {
       respond(await answer);
@@ -56,18 +56,18 @@ export interface StatusResponse {
   readonly leader: string | null;
   readonly lastIndex: number;
   readonly commitIndex: number;
-  /** On a leader, the last entry that each other member has acknowledged. Null on other nodes. */
+  /** On a leader, the index of the last entry acknowledged by each of the other members. Null on other nodes. */
   readonly matchIndexes: Readonly<Record<string, number>> | null;
-  /** The last entry in the stored snapshot. 0 if there is none. */
+  /** The index of the last entry covered by the stored snapshot, or 0 if there is no snapshot. */
   readonly snapshotIndex: number;
-  /** The members in the latest configuration of the node, which may not be committed yet. */
+  /** The members in the node's latest configuration, which may not be committed yet. */
   readonly members: RaftStatus['members'];
   readonly membersCommitted: boolean;
   /** The position of the last message that this node has applied. */
   readonly position: number;
-  /** The node's monotonic clock in nanoseconds. Lines of its trace have the same times. */
+  /** The node's monotonic clock, in nanoseconds. Timestamps in the node's trace use the same clock. */
   readonly nowNs: number;
-  /** The node's wall clock, in milliseconds since 1970. */
+  /** The node's wall clock, in milliseconds since the Unix epoch. */
   readonly wallMs: number;
 }
 
@@ -88,19 +88,19 @@ const status: Route = async ({ raft, state, clock }) => {
 };
 
 /**
- * The time limit for a change of the members or of the leader, in milliseconds. Operators wait longer than this for the answer, so no change begins
- * after they have given up.
+ * The timeout for a membership change or leadership transfer, in milliseconds. Operators wait longer than this for a response, so a change never
+ * starts after they have given up.
  */
 const timeoutMs = 2500;
 
-/** `POST /members` answers once the change is complete. */
+/** `POST /members` responds once the membership change is complete. */
 const changeMembers: Route = async ({ raft }, { body }) => {
   const members = (body ?? {}) as Membership;
   await raft.changeMembership(members, timeoutMs);
   return okResponse(members);
 };
 
-/** `POST /transfer` answers once this node follows the new leader. */
+/** `POST /transfer` responds once this node is following the new leader. */
 const transfer: Route = async ({ raft }, { body }) => {
   const to = (body as { to?: unknown } | null | undefined)?.to;
   if (typeof to !== 'string') return refusal(400, 'bad-request', 'expected {"to":"n2"}');
@@ -108,7 +108,7 @@ const transfer: Route = async ({ raft }, { body }) => {
   return okResponse({ to });
 };
 
-/** `POST /backup` writes a backup of the cluster to a directory on the disk of this node. */
+/** `POST /backup` writes a cluster backup to a directory on this node's disk. */
 const backUp: Route = async ({ raft }, { body }) => {
   const path = (body as { path?: unknown } | null | undefined)?.path;
   if (typeof path !== 'string') return refusal(400, 'bad-request', 'expected {"path":"backup"}');
@@ -129,8 +129,8 @@ const openSession: Route = async ({ raft }) => {
 };
 
 /**
- * `POST /broadcast` answers once the message is committed. With `session` and `number`, a repeated message is delivered once. `acknowledged`
- * is the highest number that the client will not repeat, by default the one before `number`.
+ * `POST /broadcast` responds once the message is committed. If `session` and `number` are set, a retried message is delivered only once.
+ * `acknowledged` is the highest number that the client will never retry, and defaults to `number - 1`.
  */
 const broadcast: Route = async ({ messages }, { body }) => {
   const { message, session, number, acknowledged } = (body ?? {}) as Readonly<Record<string, unknown>>;
@@ -162,7 +162,7 @@ const deliveries: Route = async ({ raft, state }, { path }) => {
   return okResponse({ node, boot, from, messages: state.messages(from, maxMessagesPerRead) });
 };
 
-/** `GET /state` returns the whole state. Another node copies it if its own log no longer has the next messages. */
+/** `GET /state` returns the full state. Other nodes copy it when their own logs no longer contain the next messages to apply. */
 const wholeState: Route = async ({ state }) =>
   okResponse({ position: state.position, state: decodeSnapshot(state.snapshot()) });
 
@@ -258,8 +258,8 @@ const call: Route = async (context, { body }) => {
 };
 
 /**
- * Carries out the call of a procedure. Changes go through the log. Queries are answered from this node's state, once it has everything that was
- * committed before.
+ * Executes a procedure call. Changes go through the log. Queries are served from this node's state once it has applied everything committed before
+ * the call.
  */
 export const carriedOut: CarryOut = async (context, wanted) => {
   if (procedures[wanted.procedure]?.changes === false) {

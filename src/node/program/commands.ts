@@ -2,16 +2,16 @@ import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { ChaosError } from '../../base/errors.ts';
 import type { Scalar } from '../../base/value-checks.ts';
 
-/** A replicated command: a message of the workload `broadcast`, or a change of the state. */
+/** A replicated command: either a message from the `broadcast` workload or a state change. */
 export type ReplicatedCommand =
   | { readonly kind: 'message'; readonly text: string }
   | { readonly kind: 'change'; readonly change: Change };
 
-/** The change that is encoded as an empty message. So runs also have messages without any byte. */
+/** The change that is encoded as an empty message, so that runs also exercise zero-length messages. */
 const emptyChange = { f: 'call', procedure: 'unique-ids.generate', key: '', argument: null } as const;
 const emptyText = JSON.stringify(emptyChange);
 
-/** A change of the map or of the lists. */
+/** A change to the map or the lists. */
 export type Change =
   | { readonly f: 'write'; readonly key: string; readonly value: Scalar | readonly Scalar[] }
   | { readonly f: 'cas'; readonly key: string; readonly from: Scalar; readonly to: Scalar }
@@ -19,8 +19,8 @@ export type Change =
   | (ProcedureCall & { readonly f: 'call' });
 
 /**
- * An operation of a transaction. `append` adds to the list of a key, `w` writes its register, and `r` reads either of them. The value of `r` is
- * null in a request.
+ * An operation within a transaction. `append` adds to a key's list, `w` writes a key's register, and `r` reads either one. In a request, the value of
+ * an `r` operation is null.
  */
 export type MicroOperation =
   | readonly ['append' | 'w', key: string, value: Scalar]
@@ -32,7 +32,7 @@ export interface ProcedureCall {
   readonly argument: unknown;
 }
 
-/** The result of an applied command. For `mismatch`, `found` is the value that a cas found instead of `from`. */
+/** The result of applying a command. In a `mismatch`, `found` is the value that the compare-and-set saw instead of `from`. */
 export type ChangeResult =
   | { readonly kind: 'done' }
   | { readonly kind: 'mismatch'; readonly found: Scalar | readonly Scalar[] }
@@ -41,7 +41,7 @@ export type ChangeResult =
 
 export type ProcedureResult =
   | { readonly kind: 'value'; readonly value: unknown }
-  /** The change was refused, and certainly had no effect. */
+  /** The change was refused and definitely had no effect. */
   | { readonly kind: 'refusal'; readonly code: string; readonly message: string };
 
 export function isScalar(value: unknown): value is Scalar {
@@ -52,7 +52,7 @@ const messageTag = 0;
 const changeTag = 1;
 const writer = new ByteWriter(16 * 1024);
 
-/** Encodes a command as a message. Bytes that are added after the command have no meaning. */
+/** Encodes a command as a message. The decoder ignores any bytes appended after the command. */
 export function encodeCommand(command: ReplicatedCommand): Uint8Array {
   const text = command.kind === 'message' ? command.text : JSON.stringify(command.change);
   if (command.kind === 'change' && text === emptyText) return new Uint8Array();
@@ -78,7 +78,10 @@ export function decodeCommand(payload: Uint8Array): ReplicatedCommand {
   }
 }
 
-/** The beginning of a command in words: `"hello"`, `write "x" 1`, `set.add "s" 5`. Strings and numbers have the format of JSON. */
+/**
+ * Returns a description of a command, truncated to `mostCharacters`. Examples: `"hello"`, `write "x" 1`, `set.add "s" 5`. Strings and numbers are
+ * formatted as JSON.
+ */
 export function commandWords(payload: Uint8Array, mostCharacters: number): string {
   const command = decodeCommand(payload);
   const words = command.kind === 'message' ? JSON.stringify(command.text) : changeWords(command.change);

@@ -1,11 +1,11 @@
 import type { Scalar } from '../../base/value-checks.ts';
 import type { MicroOperation } from './commands.ts';
 
-/** The lists and registers of transactions. A key that was never changed has an empty list. */
+/** The lists and registers that transactions operate on. A key that was never written reads as an empty list. */
 export class ListStore {
   #entries = new Map<string, Scalar | readonly Scalar[]>();
 
-  /** Applies a transaction, and returns its operations with the values that were read. */
+  /** Applies a transaction and returns its operations with the read values filled in. */
   apply(operations: readonly MicroOperation[]): readonly MicroOperation[] {
     return operations.map((operation) => {
       const [f, key, value] = operation;
@@ -16,14 +16,14 @@ export class ListStore {
     });
   }
 
-  /** The results of a transaction, without applying it. */
+  /** Returns the results that a transaction would produce, without applying it. */
   preview(operations: readonly MicroOperation[]): readonly MicroOperation[] {
     const copy = new ListStore();
     copy.restore(this.entries());
     return copy.apply(operations);
   }
 
-  /** All keys in the order of their first changes. */
+  /** Returns all entries, in the order their keys were first written. */
   entries(): readonly (readonly [key: string, value: Scalar | readonly Scalar[]])[] {
     return [...this.#entries];
   }

@@ -9,12 +9,12 @@ import { httpRequestServer } from '../../base/real/request-server.ts';
 import { startNode } from './node.ts';
 import type { NodeSettings } from './settings.ts';
 
-/** The program in the container runs the node on the real clock, disk and network. Its settings are in `RAFT_CHAOS_SETTINGS`. */
+/** The container's entry point. Runs the node on the real clock, disk and network, using the settings in `RAFT_CHAOS_SETTINGS`. */
 async function main(): Promise<void> {
   const settings = JSON.parse(
     present(process.env['RAFT_CHAOS_SETTINGS'], 'RAFT_CHAOS_SETTINGS is set'),
   ) as NodeSettings;
-  // The disk begins at the root directory, because the settings have the absolute path of the node's directory.
+  // Root the disk at `/`, because the settings specify the node's directory as an absolute path.
   const disk = realDisk('/');
   const clock = realClock();
   const stop = await startNode(settings, {
@@ -35,9 +35,7 @@ function log(line: string): void {
   process.stdout.write(`${new Date().toISOString()} ${line}\n`);
 }
 
-/**
- * Returns a function that appends to the trace of a node. It opens the file for the first line, because the node creates the directory before that.
- */
+/** Returns a function that appends to the node's trace. The file is opened on the first write, by which time the node has created the directory. */
 function traceFile(directory: string): (text: string) => void {
   let file: number | null = null;
   return (text) => {
@@ -47,7 +45,8 @@ function traceFile(directory: string): (text: string) => void {
 }
 
 /**
- * Returns a function that collects lines, and writes all lines of one turn of the event loop at once. Written lines survive if the process is killed.
+ * Returns a function that buffers lines and flushes them in a single write per turn of the event loop. Flushed lines survive if the process is
+ * killed.
  */
 function batched(write: (text: string) => void): (lines: string) => void {
   let waiting = '';

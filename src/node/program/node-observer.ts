@@ -7,13 +7,13 @@ export interface NodeObserver extends DriverTrace {
   readonly asked: NonNullable<RaftPorts['asked']>;
   /** The state machine is about to apply the message at this position. */
   applying(position: number): void;
-  /** The state machine could not apply a message, so the node must stop. */
+  /** The state machine failed to apply a message, so the node must stop. */
   failed(): void;
-  /** The application has all messages up to this position in a whole snapshot, or in its own database. */
+  /** The application has saved all messages up to this position, either in a complete snapshot or in its own database. */
   kept(position: number): void;
 }
 
-/** Returns a state machine that does the same as `machine`, and reports each call of the Raft library to `watch`. */
+/** Wraps `machine` so that every call from the Raft library is reported to `watch`. */
 export function watched<Result>(machine: AnyStateMachine<Result>, watch: NodeObserver): AnyStateMachine<Result> {
   let last = 0;
   const apply: AnyStateMachine<Result>['apply'] = (message) => {

@@ -9,15 +9,13 @@ import { procedures, type Store } from './procedures.ts';
 
 const nothingEncoded = { count: 0, bytes: new Uint8Array() };
 
-/** The replicated state of a node: all messages, a map of scalars, and lists for transactions. */
+/** A node's replicated state: all messages, a map of scalars, and the lists used by transactions. */
 export class NodeState implements StateMachine<ChangeResult> {
   readonly lists = new ListStore();
   readonly #values: Store = new Map();
-  /** The texts of all messages and changes. The first has position 1. */
+  /** The text of every message and change, starting at position 1. */
   #messages: string[] = [];
-  /**
-   * The encoded form of the messages that were in an earlier snapshot. Every snapshot contains all messages, so each message is encoded only once.
-   */
+  /** The encoded messages from earlier snapshots. Every snapshot contains all messages, so this cache avoids encoding any message twice. */
   #encoded: { readonly count: number; readonly bytes: Uint8Array } = nothingEncoded;
 
   /** The position of the last message that was applied. */
@@ -25,7 +23,7 @@ export class NodeState implements StateMachine<ChangeResult> {
     return this.#messages.length;
   }
 
-  /** The value of a key. Null if the key was never written. */
+  /** Returns a key's value, or null if the key was never written. */
   value(key: string): Scalar | readonly Scalar[] {
     return this.#values.get(key) ?? null;
   }
@@ -34,7 +32,7 @@ export class NodeState implements StateMachine<ChangeResult> {
     return present(procedures[procedure], 'a call is checked before it is replicated').run(this.#values, key, argument);
   }
 
-  /** The answer of a call and its changes, without applying them. Removed keys have the value null. */
+  /** Returns the result and the changes that a call would produce, without applying them. A removed key has the value null. */
   preview(call: ProcedureCall): { readonly result: ProcedureResult; readonly changes: Entries } {
     const copy = new NodeState();
     for (const [key, value] of this.#values) copy.#values.set(key, value);
@@ -44,7 +42,7 @@ export class NodeState implements StateMachine<ChangeResult> {
     return { result, changes: changed.map((key) => [key, copy.value(key)]) };
   }
 
-  /** At most `limit` messages, beginning at the position `from`. */
+  /** Returns up to `limit` messages, starting at position `from`. */
   messages(from: number, limit: number): readonly string[] {
     return this.#messages.slice(from - 1, from - 1 + limit);
   }
@@ -60,7 +58,7 @@ export class NodeState implements StateMachine<ChangeResult> {
     return this.#change(command.change);
   }
 
-  /** The snapshot contains all messages, because clients can read each of them from every node. */
+  /** The snapshot includes every message, because clients can read any message from any node. */
   snapshot(): Uint8Array {
     const { count, bytes } = this.#encoded;
     if (count < this.#messages.length) {

@@ -18,39 +18,39 @@ import { clientPort, type NodeSettings, peerPort, requestTimeoutMs } from './set
 import { Tracer, type TraceSink } from './tracer.ts';
 import { planned } from './transaction-plan.ts';
 
-/** The ports of a node. They are real in a container and simulated elsewhere. */
+/** A node's ports. They are real in a container and simulated everywhere else. */
 export interface NodePorts {
   readonly clock: Clock;
   readonly disk: Disk;
   readonly network: Network;
-  /** The source of random numbers. By default, it is made from the seed in the settings. */
+  /** The random number generator. By default, it is seeded from the settings. */
   readonly random?: Random;
   readonly server: RequestServer;
-  /** Sends requests to the client APIs of other nodes. */
+  /** Sends requests to other nodes' client APIs. */
   readonly client: RequestClient;
   /** Prints a line for the operator. */
   readonly log: (line: string) => void;
-  /** Receives the node's trace. Null if nobody will read it. */
+  /** Receives the node's trace. Null if tracing is disabled. */
   readonly trace: TraceSink | null;
-  /** Observes the node. Null if nobody does. */
+  /** The node's observer, or null if there is none. */
   readonly watch: NodeObserver | null;
-  /** Ends the process, because the node has failed. */
+  /** Exits the process after the node has failed. */
   readonly exit: (error: Error) => void;
 }
 
-/** The address by which a server listens on all addresses of its host. */
+/** The wildcard address, which makes a server listen on all interfaces. */
 const everyAddress = '0.0.0.0';
 
 /**
- * Starts a member of the cluster and its client API. Rejects with a ChaosError if that fails. Resolves to a function that stops the member in good
- * order.
+ * Starts a cluster member and its client API. Resolves to a function that shuts the member down gracefully. Rejects with a ChaosError if startup
+ * fails.
  */
 export async function startNode(settings: NodeSettings, ports: NodePorts): Promise<() => Promise<void>> {
   const { clock, watch } = ports;
   const bug = settings.bug === null ? null : plantedBug(settings.bug);
   const state = new NodeState();
   const broken = (error: Error): void => {
-    // The stack trace shows where the code has a bug. Errors of the environment, such as a full disk, have no stack trace.
+    // The stack trace helps locate bugs in the code. Environmental errors, such as a full disk, have no stack trace.
     const { stack = '' } = error.cause instanceof Error ? error.cause : error;
     const [calls = ''] = /(\n\s+at .*)+$/.exec(stack) ?? [];
     ports.log(`stopped: ${error.message}${calls}`);
@@ -80,7 +80,7 @@ export async function startNode(settings: NodeSettings, ports: NodePorts): Promi
   };
 }
 
-/** Makes each message longer by a random number of bytes. Empty messages stay empty. */
+/** Pads each message with a random number of bytes. Empty messages stay empty. */
 function padded(messages: StateAccess, { paddingBytes, seed, node }: NodeSettings, boot: number): StateAccess {
   if (paddingBytes === 0) return messages;
   const random = seededRandom(seed).fork(`padding of ${node}, boot ${boot}`);

@@ -1,19 +1,19 @@
 import { isNumber, isText, type Scalar } from '../../base/value-checks.ts';
 import { isScalar, type ProcedureResult } from './commands.ts';
 
-/** The replicated map of a node. */
+/** A node's replicated map. */
 export type Store = Map<string, Scalar | readonly Scalar[]>;
 
-/** A stored procedure changes the map in one step, with the same result on every node. */
+/** A stored procedure. It updates the map atomically and produces the same result on every node. */
 export interface Procedure {
   readonly changes: boolean;
-  /** A description of the argument for error messages. */
+  /** A description of the expected argument, for error messages. */
   readonly expects: string;
   isArgument(argument: unknown): boolean;
   run(store: Store, key: string, argument: unknown): ProcedureResult;
 }
 
-/** The stored procedures for workloads with sets, counters, queues, accounts, ids and locks. */
+/** The stored procedures for the set, counter, queue, bank, unique ID and lock workloads. */
 export const procedures: Readonly<Record<string, Procedure>> = {
   'set.add': change('an element', isScalar, (store, key, element) => {
     const elements = listAt(store, key);
@@ -32,8 +32,7 @@ export const procedures: Readonly<Record<string, Procedure>> = {
     store.set('queue', [...listAt(store, 'queue'), element]);
     return answer(element);
   }),
-  // The store remembers which element each attempt has taken from the queue. So a client without an answer can repeat its request, and gets the same
-  // element.
+  // The store remembers which element each attempt dequeued, so a client that received no response can retry and get the same element.
   'queue.dequeue': change('{"attempt":"..."}', isAttempt, (store, _key, { attempt }) => {
     const place = `attempt ${attempt}`;
     const [first = null, ...others] = listAt(store, 'queue');

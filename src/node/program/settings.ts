@@ -3,63 +3,60 @@ import type { Compaction } from '../../raft/config.ts';
 import type { NodeLimits } from '../../raft/member.ts';
 import type { Timing } from '../../raft/timers.ts';
 
-/** The port on which a node listens for other nodes. It is the same for all nodes, because each has its own network namespace. */
+/** The port on which a node listens for its peers. All nodes use the same port, because each has its own network namespace. */
 export const peerPort = 7000;
 export const clientPort = 8000;
 
 /**
- * The time limit of a node for the request of a client, in milliseconds. It is shorter than the time-out of clients, so they learn that a request had
- * no effect because there was no leader.
+ * The node's timeout for a client request, in milliseconds. It is shorter than the client timeout, so that clients find out when a request had no
+ * effect because there was no leader.
  */
 export const requestTimeoutMs = 4000;
 
 /**
- * How the node's program uses the library:
- * - `memory`: a state machine in memory, with snapshots in one piece.
- * - `disk`: a state machine with its own disk, snapshots in pieces that differ from node to node, and messages in sessions.
- * - `deliveries`: no state machine. The program follows the deliveries, and trims the log.
+ * The ways in which the node's program can use the library:
+ *
+ * - `memory`: an in-memory state machine whose snapshots are a single buffer.
+ * - `disk`: a state machine with its own on-disk storage. Its snapshots are streamed in chunks and differ between nodes, and its messages are sent in
+ *   sessions.
+ * - `deliveries`: no state machine. The program consumes the deliveries and trims the log.
  */
 export const applications = ['memory', 'disk', 'deliveries'] as const;
 export type ApplicationKind = (typeof applications)[number];
 
-/**
- * The greatest number of bytes that can be added to a message. The longest message of the Raft library has 4 MiB, and the command needs some room.
- */
+/** The maximum padding per message, in bytes. The Raft library limits messages to 4 MiB, and the command itself needs some of that space. */
 export const mostPaddingBytes = 3_000_000;
 
-/** The time-outs of the nodes. */
+/** The nodes' timeouts. */
 export interface NodeTiming extends Timing {
-  /**
-   * The maximum drift between the clocks of the nodes, as a fraction. If it is given, leaders serve reads under leases. By default there are no
-   * leases.
-   */
+  /** The maximum clock drift between nodes, as a fraction. If set, leaders serve reads under leases. Leases are disabled by default. */
   readonly leaseClockDrift?: number;
 }
 
-/** The settings of a node at its start. A container gets them as JSON in an environment variable. */
+/** A node's startup settings. A container receives them as JSON in an environment variable. */
 export interface NodeSettings {
   readonly node: string;
   /** All members, in the same order on every node. */
   readonly members: readonly { readonly name: string; readonly host: string }[];
-  /** The id of the cluster. Nodes refuse connections from other clusters. */
+  /** The cluster ID. Nodes refuse connections from other clusters. */
   readonly clusterId: string;
-  /** The seed of the node's random numbers, such as election time-outs. The name of the node and the number of its starts are added to it. */
+  /** The seed for the node's random choices, such as election timeouts. It is combined with the node's name and boot count. */
   readonly seed: number;
   /** The name of a planted bug, or null. */
   readonly bug: string | null;
   readonly timing: NodeTiming;
   readonly application: ApplicationKind;
-  /** The greatest number of bytes that are added to a message. The number is random, and mostly much smaller. */
+  /** The maximum padding per message, in bytes. The actual amount is random and usually much smaller. */
   readonly paddingBytes: number;
-  /** The condition for compacting the log. Null if the log is never compacted. */
+  /** The log compaction settings. Null disables compaction. */
   readonly compaction: Compaction | null;
-  /** The limits of the Raft library, such as the length of a message, that differ from the defaults. */
+  /** Overrides for the Raft library's default limits, such as the maximum message size. */
   readonly limits: Partial<NodeLimits>;
-  /** The directory of the log and the trace. */
+  /** The directory that holds the log and the trace. */
   readonly dataDirectory: string;
 }
 
-/** The lowest value of each limit with which a node still works. The messages of clients have about 100 bytes. */
+/** The minimum value of each limit at which a node still works. Client messages are about 100 bytes long. */
 const leastLimits: NodeLimits = {
   maxEntriesPerMessage: 1,
   maxBytesPerMessage: 1,
@@ -70,14 +67,14 @@ const leastLimits: NodeLimits = {
   segmentBytes: 1024,
 };
 
-/** Writes limits as a text, such as `segmentBytes=4096,chunkBytes=100`. */
+/** Formats limits as a string, such as `segmentBytes=4096,chunkBytes=100`. */
 export function limitsToText(limits: Partial<NodeLimits>): string {
   return Object.entries(limits)
     .map(([name, value]) => `${name}=${value}`)
     .join(',');
 }
 
-/** Reads limits from a text such as `segmentBytes=4096,chunkBytes=100`. Throws a ChaosError for unknown names, and for limits that are too low. */
+/** Parses limits from a string such as `segmentBytes=4096,chunkBytes=100`. Throws a ChaosError if a name is unknown or a limit is too low. */
 export function limitsFromText(text: string): Partial<NodeLimits> {
   const pairs = text.split(',').filter((pair) => pair !== '');
   return Object.fromEntries(

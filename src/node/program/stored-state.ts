@@ -7,29 +7,29 @@ import { checksum } from '../../raft/checksum.ts';
 import type { DeliveredMessage } from '../../raft/deliveries.ts';
 import type { NodeState } from './node-state.ts';
 
-/** The time for which changes are gathered before they are written, in milliseconds. As in many databases, a crash loses the last changes. */
+/** How long changes are batched before being written, in milliseconds. As in many databases, a crash loses the most recent changes. */
 const gatheringMs = 100;
 
 interface StoredStateOptions {
   readonly clock: Clock;
   readonly disk: Disk;
-  /** The directory of the file. It is created if it is missing. */
+  /** The directory that holds the state file. It is created if it does not exist. */
   readonly directory: string;
   readonly state: NodeState;
   /** Called when all messages up to a position are durable. */
   readonly stored?: (position: number) => void;
-  /** Called once when the disk has failed. */
+  /** Called once if the disk fails. */
   readonly failed?: (error: ChaosError) => void;
 }
 
 /**
- * Keeps the state of a node in a file of its own, as a database does. The file begins with a whole state, and the messages after it follow. Each
- * record is its checksum, its length, its position and its bytes.
+ * Persists a node's state in a dedicated file, as a database would. The file starts with a full copy of the state, followed by all later messages.
+ * Each record consists of a checksum, a position, a length and the payload.
  */
 export class StoredState {
-  /** The position of the last message that is durable. */
+  /** The position of the last durable message. */
   position = 0;
-  /** The error after which nothing more is stored. Null while the disk works. */
+  /** The error that stopped all further writes, or null while the disk is healthy. */
   error: ChaosError | null = null;
   readonly #options: StoredStateOptions;
   readonly #path: string;
@@ -44,7 +44,7 @@ export class StoredState {
     this.#path = `${options.directory}/state`;
   }
 
-  /** Opens the file of a node's state, and reads it into `state`. */
+  /** Opens a node's state file and loads it into `state`. */
   static async open(options: StoredStateOptions): Promise<StoredState> {
     const { clock, disk, directory, state } = options;
     const stored = new StoredState(options);
@@ -62,19 +62,19 @@ export class StoredState {
     }
     assert(stored.#end > 0, () => `${stored.#path} begins with a whole state`);
     const file = await stored.#open();
-    // The end of the file may contain an incomplete record, which a crash has interrupted. It is removed.
+    // A crash may have left a partial record at the end of the file, so truncate after the last complete one.
     await promised<void>(clock, (done) => file.truncate(stored.#end, done));
     return stored;
   }
 
-  /** Stores a message, together with others that come within a short time. */
+  /** Stores a message, batching it with others that arrive within a short window. */
   add({ position, payload }: DeliveredMessage): void {
     this.#waiting.push(recordOf(position, payload));
     this.#lastWaiting = position;
     if (this.error === null) this.#writing ??= this.#write();
   }
 
-  /** Replaces the file by the whole state as it is now. */
+  /** Replaces the file with a full copy of the current state. */
   async replace(): Promise<void> {
     const { clock, disk, directory, state, stored } = this.#options;
     await this.#writing;
@@ -93,7 +93,7 @@ export class StoredState {
     stored?.(position);
   }
 
-  /** Waits until everything is durable that was added. */
+  /** Waits until all added messages are durable. */
   async close(): Promise<void> {
     await this.#writing;
   }
@@ -135,7 +135,7 @@ function recordOf(position: number, payload: Uint8Array): Uint8Array {
   return record;
 }
 
-/** Returns the records before the first one that is incomplete or damaged. */
+/** Yields records, stopping at the first one that is incomplete or corrupt. */
 function* recordsIn(bytes: Uint8Array): Generator<DeliveredMessage & { readonly end: number }> {
   for (let start = 0; start + headerBytes <= bytes.length; ) {
     const reader = new ByteReader(bytes, start);

@@ -8,13 +8,13 @@ type Untimed<T extends TraceLine> = T extends TraceLine ? Omit<T, keyof TraceLin
 
 /** Writes a node's trace. */
 export interface TraceSink {
-  /** The time of the next line, in nanoseconds. */
+  /** Returns the timestamp for the next line, in nanoseconds. */
   nowNs(): number;
   /** Writes complete lines, including line feeds. */
   append(lines: string): void;
 }
 
-/** Writes the trace of a node. Each message is a line, and so is each change of the role, term, leader, log or members. */
+/** Writes a node's trace: one line per message, and one per change in role, term, leader, log or membership. */
 export class Tracer implements DriverTrace {
   readonly #sink: TraceSink;
   readonly #node: string;
@@ -22,7 +22,7 @@ export class Tracer implements DriverTrace {
   readonly #wordsOf: (payload: Uint8Array) => string;
   #hasStepped = false;
 
-  /** `wordsOf` describes the content of a message. It must always describe the same content by the same words. */
+  /** `wordsOf` describes a message's payload. It must always return the same description for the same payload. */
   constructor(sink: TraceSink, node: string, boot: number, wordsOf: (payload: Uint8Array) => string) {
     this.#sink = sink;
     this.#node = node;
@@ -44,7 +44,7 @@ export class Tracer implements DriverTrace {
         this.#write({ event: 'role', ...now, term: after.term });
       }
     }
-    // The trace line of a snapshot comes before those of the log, because new log entries may follow the snapshot.
+    // Trace the snapshot before the log changes, because new log entries may follow the snapshot.
     if (before.snapshot !== after.snapshot && after.snapshot !== null) {
       const { index, term, configuration, position } = after.snapshot;
       const installed = index > before.commitIndex && index <= after.commitIndex;
@@ -85,8 +85,8 @@ export class Tracer implements DriverTrace {
   }
 
   /**
-   * Traces the entries that the log has lost, and the new ones. The comparison begins at the end of the logs. It stops at the first entry object that
-   * is in both logs, because all entries before it are then the same.
+   * Traces removed and appended log entries. Scans both logs backward and stops at the first entry object they share, because all earlier entries
+   * must be identical too.
    */
   #logChanged({ log: old }: State, { log }: State): void {
     let last = log.last;

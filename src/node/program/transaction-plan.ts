@@ -2,8 +2,8 @@ import type { MicroOperation } from './commands.ts';
 import type { ListStore } from './list-store.ts';
 
 /**
- * The way to carry out a transaction. `read`: the node answers once it has everything that was committed before. `change`: the changes are
- * replicated one after the other, and their results make the answer.
+ * A plan for executing a transaction. For `read`, the node responds once it has caught up with all earlier commits. For `change`, the changes are
+ * replicated one at a time, and the response is built from their results.
  */
 export type TransactionPlan =
   | { readonly kind: 'read' }
@@ -13,10 +13,13 @@ export type TransactionPlan =
       answer(found: readonly MicroOperation[]): readonly MicroOperation[];
     };
 
-/** Plans a transaction, given this node's present `lists`. Planted bugs replace the correct function, `planned`. */
+/** Plans a transaction, given this node's current `lists`. The correct implementation is `planned`; planted bugs substitute their own. */
 export type TransactionPlanner = (operations: readonly MicroOperation[], lists: ListStore) => TransactionPlan;
 
-/** Transactions with writes go through the log as one entry, so they are strictly serializable. Others only need a recent state. */
+/**
+ * A transaction that writes goes through the log as a single entry, which makes it strictly serializable. A read-only transaction only needs
+ * up-to-date state.
+ */
 export const planned: TransactionPlanner = (operations) =>
   operations.every(([f]) => f === 'r')
     ? { kind: 'read' }

@@ -17,27 +17,27 @@ import {
   waitsInVain,
 } from './promises.ts';
 
-/** Compares what the callers of the Raft library are told with what the nodes do. */
+/** Checks the Raft library's responses to its callers against what the nodes actually do. */
 export class CallerWatch {
   readonly #check: (broken: BrokenRule | null) => void;
   readonly #lives = new Map<NodeId, Life>();
-  /** For each node, the position up to which its application has kept the messages, and whether the application has failed since the node's start. */
+  /** For each node, the last message position that its application has saved, and whether the application has failed since the node started. */
   readonly #applications = new Map<NodeId, { kept: number; hasFailed: boolean }>();
-  /** For each leader and term, the time at which each node last answered the leader. Such a time is a value of `#observations`. */
+  /** For each leader and term, when each node last responded to that leader. Times are `#observations` values. */
   readonly #answers = new Map<string, Map<NodeId, number>>();
-  /** The latest term in which a node has answered a leader. */
+  /** The latest term in which any node has responded to a leader. */
   #latestTerm = 0;
-  /** The number of steps and answers of all nodes so far. It serves as a clock, which tells which of two events came first. */
+  /** The number of steps and responses observed so far across all nodes. Used as a logical clock to order events. */
   #observations = 0;
-  /** The position of the last message that is committed on any node. */
+  /** The position of the last message committed on any node. */
   #committed = 0;
-  /** The fingerprints of all delivered messages, by position from 1. */
+  /** The fingerprints of all delivered messages, in position order. Positions are one-based. */
   readonly #delivered: number[] = [];
-  /** The position of each delivered message that belongs to a session. The key of this map is the number that `numberOf` makes of the stamp. */
+  /** The position of each delivered session message, keyed by `numberOf(stamp)`. */
   readonly #stamped = new Map<number, number>();
   /**
-   * For each message, by its fingerprint, the number of times that it may still be delivered. A broadcast adds one; a definite refusal or a delivery
-   * subtracts one.
+   * How many more times each message may be delivered, keyed by fingerprint. A broadcast increments the count; a delivery or a definite rejection
+   * decrements it.
    */
   readonly #open = new Map<number, number>();
 
@@ -46,7 +46,7 @@ export class CallerWatch {
     this.#check = check;
   }
 
-  /** Notes that a node has started. If `isNew`, it starts for the first time, and its log may have messages of unknown callers. */
+  /** Records that a node has started. `isNew` marks its first start, in which case its log may contain messages from unknown callers. */
   started(node: NodeId, { log }: State, isNew: boolean): void {
     if (isNew) {
       for (const entry of log.slice(log.first, log.last))
@@ -91,8 +91,8 @@ export class CallerWatch {
   }
 
   /**
-   * Notes that a caller of this node broadcasts the message `asked`, or reads if that is null. Returns a function that checks what the caller is
-   * told.
+   * Records that a caller on this node is broadcasting the message `asked`, or reading if `asked` is null. Returns a function that checks the
+   * response to the caller.
    */
   asked(node: NodeId, asked: Asked | null): (told: Told, applied: number) => void {
     const committed = this.#committed;
@@ -112,15 +112,12 @@ export class CallerWatch {
     };
   }
 
-  /** Notes that the process of a node begins. It has not read its disk yet. */
+  /** Records that a node's process is starting. The node has not read its disk yet. */
   starting(node: NodeId): void {
     this.#applicationOf(node).hasFailed = false;
   }
 
-  /**
-   * Whether a message was delivered at this position. The bytes of a message that belongs to a session are not compared, because they may differ each
-   * time that it is sent.
-   */
+  /** Whether the message was delivered at this position. Payloads are not compared for session messages, because they may differ between retries. */
   #isAt(position: number, message: number, stamp: Stamp | null): boolean {
     const delivered = this.#delivered[position - 1];
     if (stamp === null) return delivered === message;
@@ -144,7 +141,7 @@ export class CallerWatch {
     return entryOf(this.#applications, node, () => ({ kept: 0, hasFailed: false }));
   }
 
-  /** Changes the number of times that a message may still be delivered, and returns the new number. */
+  /** Adjusts how many more times a message may be delivered, and returns the new count. */
   #mayCome(message: number, change: number): number {
     const open = (this.#open.get(message) ?? 0) + change;
     if (open === 0) this.#open.delete(message);
@@ -164,16 +161,19 @@ export class CallerWatch {
     this.#stamped.set(stamp, position);
   }
 
-  /** Checks a read that a leader has ended. If the leader has served the read, a majority or a lease must have confirmed that this node still led. */
+  /**
+   * Checks a read that a leader has finished handling. If the read was served, a majority or a lease must have confirmed that the node was still the
+   * leader.
+   */
   #endsRead(life: Life, read: string, isServed: boolean, before: State, after: State): void {
     const asked = life.reads.get(read);
     life.reads.delete(read);
     const { role, term, config } = before;
     if (asked === undefined || !isServed || role.name !== 'leader') return;
     const leases = [before, after].map((state) => (state.role.name === 'leader' ? (state.role.leaseUntilMs ?? 0) : 0));
-    // No other node can have led when the read was asked for, even if the read then waited.
+    // The read was requested under a lease, so no other node can have been leader at that time. It does not matter if the read was served later.
     if (asked.nowMs < Math.max(...leases)) return;
-    // Without a later leader, the read is right even if nothing confirmed it.
+    // If there is no newer leader, the read is correct even without confirmation.
     if (this.#latestTerm <= term) return;
     const answers = [...(this.#answers.get(`${config.id} ${term}`) ?? [])];
     const answered = answers.filter(([, last]) => last > asked.at).map(([other]) => other);
@@ -181,8 +181,8 @@ export class CallerWatch {
   }
 
   /**
-   * Whether the node has forgotten a request whose caller still waits. Most steps skip this check, which takes time. It is enough to check now and
-   * then, because a forgotten request stays forgotten.
+   * Whether the node has forgotten a request whose caller is still waiting. The check is expensive, so most steps skip it. Checking occasionally is
+   * enough, because a forgotten request stays forgotten.
    */
   #hasForgotten(life: Life, before: State, after: State): boolean {
     const hasNewOffice = before.term !== after.term || before.role.name !== after.role.name;
@@ -192,7 +192,7 @@ export class CallerWatch {
   }
 }
 
-/** Returns the reason for which a caller waits for an answer that will not come. Returns null if there is no such caller. */
+/** Explains why a waiting caller will never get a response. Returns null if no caller is stuck. */
 function inVain({ role, waitingReads, commitIndex }: State): string | null {
   for (const { index } of waitingReads)
     if (index <= commitIndex) return `its read waits for entry ${index}, which that node has committed`;
@@ -204,19 +204,19 @@ function inVain({ role, waitingReads, commitIndex }: State): string | null {
     : null;
 }
 
-/** The knowledge about a node since its latest start. */
+/** State tracked for a node since it last started. */
 interface Life {
   steps: number;
-  /** The requests of the node's callers that have no answer yet. */
+  /** Unanswered requests from the node's callers. */
   readonly waiting: Set<number>;
   /**
-   * The reads that this node got as a leader, by the node whose caller reads and the id of the request. `at` is a value of `#observations`, and
-   * `nowMs` the time of this node's clock.
+   * The reads that this node received as leader, keyed by originating node and request ID. `at` is an `#observations` value, and `nowMs` is the time
+   * on this node's clock.
    */
   readonly reads: Map<string, { readonly at: number; readonly nowMs: number }>;
 }
 
-/** The requests of this node's callers that the protocol will answer. */
+/** Returns the requests from this node's callers that the protocol has yet to answer and is still tracking. */
 function requestsKnownTo({ role, waitingReads, config }: State): ReadonlySet<number> {
   const known = new Set(waitingReads.map(({ requestId }) => requestId));
   if (role.name === 'follower') for (const requestId of role.forwarded) known.add(requestId);
@@ -228,12 +228,12 @@ function requestsKnownTo({ role, waitingReads, config }: State): ReadonlySet<num
   return known;
 }
 
-/** Combines the session and the number of a message into one number. The result is unique, because no session of a run has 2^20 messages. */
+/** Packs a message's session and sequence number into a single number. The result is unique because no session in a run reaches 2^20 messages. */
 function numberOf({ session, sequence }: Stamp): number {
   return session * 1_048_576 + sequence;
 }
 
-/** A hash of a message's length and of at most 64 of its bytes. Two messages with the same hash can hide a mistake, but cause no false alarm. */
+/** Hashes a message's length and up to 64 of its bytes. A collision can hide a bug but cannot cause a false positive. */
 function fingerprintOf(payload: Uint8Array): number {
   let hash = 0x811c9dc5 ^ payload.length;
   const add = (from: number, to: number): void => {

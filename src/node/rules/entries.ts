@@ -1,6 +1,6 @@
 import type { Configuration, Entry, Stamp } from '../../raft/protocol/messages.ts';
 
-/** Whether two entries of a log have the same term and content. */
+/** Whether two log entries have the same term and content. */
 export function sameEntry(a: Entry, b: Entry | undefined): boolean {
   if (a === b) return true;
   if (b === undefined || a.term !== b.term) return false;

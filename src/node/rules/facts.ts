@@ -15,16 +15,16 @@ import {
   stateMachineSafety,
 } from './rules.ts';
 
-/** The functions that read log entries. Entries in a trace have less content than those in a log. */
+/** Functions for inspecting log entries. Traced entries carry less information than the entries in a real log. */
 export interface EntryKind<E> {
   readonly isSame: SameEntry<E>;
-  /** The members in a configuration. Null for all other entries. */
+  /** Returns the members of a configuration entry, or null for any other entry. */
   membersOf(entry: E): readonly TracedMember[] | null;
 }
 
 /**
- * Remembers what nodes did that others must not contradict: who led a term, the entries of logs, and the committed ones. Nobody can take back
- * such a fact, so facts may come in any order, and some may never come. Different clocks and lost lines of a trace raise no false alarm.
+ * Records facts that no node may contradict: each term's leader, the log entries, and the committed entries. These facts can never be retracted, so
+ * they may arrive in any order or not at all. Clock skew and lost trace lines therefore cause no false positives.
  */
 export class ProtocolFacts<E extends { readonly term: number }> {
   readonly #kind: EntryKind<E>;
@@ -32,21 +32,21 @@ export class ProtocolFacts<E extends { readonly term: number }> {
   readonly #broken = new Set<ProtocolRule>();
   /** The leaders by term. */
   readonly #leaders = new Map<number, string>();
-  /** The candidate for which a node has voted in a term, by node and term. */
+  /** The candidate each node voted for, keyed by node and term. */
   readonly #votes = new Map<string, string>();
-  /** Every entry that was ever in a log, by index and term (`placeOf`). */
+  /** Every entry that has ever been in a log, keyed by index and term (see `placeOf`). */
   readonly #entries = new Map<number, LoggedEntry<E>>();
   /** The committed entries by index, each with a node that has committed it. */
   readonly #committed = new Map<number, CommittedEntry<E> & { readonly by: string }>();
   #lastCommitted = 0;
   /** The highest index up to which every committed entry is known. */
   #completeTo = 0;
-  /** For each log index: the number of messages that a node had delivered up to that entry. */
+  /** For each log index, the number of messages that a node had delivered up to that entry. */
   readonly #positions = new Map<number, { readonly position: number; readonly by: string }>();
-  /** The committed configurations by index. The one at 0 is that of the first start. */
+  /** The committed configurations by index. Index 0 holds the initial configuration. */
   readonly #configurations = new Map<number, readonly TracedMember[]>();
 
-  /** Calls `onBroken` once for each rule, because later violations may only be effects of the first. */
+  /** Calls `onBroken` at most once per rule, because later violations may just be consequences of the first. */
   constructor(kind: EntryKind<E>, onBroken: (rule: BrokenRule) => void) {
     this.#kind = kind;
     this.#onBroken = onBroken;
@@ -60,12 +60,12 @@ export class ProtocolFacts<E extends { readonly term: number }> {
     return this.#leaders.get(term);
   }
 
-  /** Notes the members that a node knows at its first start. A node that joins later knows none. */
+  /** Records a node's initial members. The list is empty for a node that joins later. */
   began(members: readonly TracedMember[]): void {
     if (members.length > 0 && !this.#configurations.has(0)) this.#configurations.set(0, members);
   }
 
-  /** Notes that a node has voted for `candidate`. The node stores its vote before it tells the candidate. */
+  /** Records that a node has voted for `candidate`. The node persists its vote before replying to the candidate. */
   granted(node: string, candidate: string, term: number): void {
     const place = `${node} ${term}`;
     const earlier = this.#votes.get(place);
@@ -101,7 +101,7 @@ export class ProtocolFacts<E extends { readonly term: number }> {
     while (this.#committed.has(this.#completeTo + 1)) this.#completeTo++;
   }
 
-  /** Notes that a node has delivered `position` messages up to a log index, or has a snapshot with them. */
+  /** Records that a node has delivered `position` messages up to a log index, or has a snapshot that covers them. */
   delivered(node: string, index: number, position: number): void {
     const known = this.#positions.get(index);
     if (known === undefined) this.#positions.set(index, { position, by: node });
@@ -112,21 +112,21 @@ export class ProtocolFacts<E extends { readonly term: number }> {
     const entry = this.#committed.get(index)?.entry;
     if (entry === undefined) return;
     this.check(snapshotTerm(node, index, term, entry.term));
-    // The members are checked only if all committed entries up to the snapshot are known, because an unknown entry may be a configuration.
+    // Check the members only if all committed entries up to the snapshot are known, because an unknown entry could be a configuration.
     if (this.#completeTo < index) return;
     const latest = Math.max(...[...this.#configurations.keys()].filter((known) => known <= index));
     const committed = this.#configurations.get(latest);
     if (committed !== undefined) this.check(snapshotMembers(node, index, members, committed));
   }
 
-  /** Drops the entries before `lowest`: every node has them only in its snapshot, so none will be compared again. */
+  /** Drops the entries before `lowest`. Every node has compacted them into its snapshot, so they will never be compared again. */
   forget(lowest: number): void {
     for (const facts of [this.#committed, this.#positions])
       for (const index of facts.keys()) if (index < lowest) facts.delete(index);
     for (const place of this.#entries.keys()) if (place < placeOf(lowest, 0)) this.#entries.delete(place);
   }
 
-  /** Reports a broken rule, unless it was reported before. */
+  /** Reports a broken rule unless it has already been reported. */
   check(broken: BrokenRule | null): void {
     if (broken === null || this.#broken.has(broken.rule)) return;
     this.#broken.add(broken.rule);
@@ -134,7 +134,7 @@ export class ProtocolFacts<E extends { readonly term: number }> {
   }
 }
 
-/** Combines a log index and a term into one number, which grows with the index. The result is unique, because no run has 2^20 terms. */
+/** Packs a log index and a term into a single number that increases with the index. The result is unique because no run reaches 2^20 terms. */
 function placeOf(index: number, term: number): number {
   return index * 1_048_576 + term;
 }

@@ -11,7 +11,7 @@ import { missingMajority } from './rules.ts';
 type Verdict = BrokenRule | null;
 
 /**
- * Checks that a read sees every message that was committed on any node when the read was asked for. `committed` is the position of the last such
+ * Checks that a read sees every message that had been committed on any node when the read was requested. `committed` is the position of the last such
  * message.
  */
 export function freshRead(node: string, position: number, committed: number): Verdict {
@@ -28,9 +28,8 @@ export function appliedRead(node: string, position: number, applied: number): Ve
 }
 
 /**
- * Checks that a leader without a lease serves a read only if a majority has answered the leader since the read was asked for. `answered` are the
- * nodes that have done so, and the leader itself. They must be a majority in at least one of `configurations`, which are those before and after the
- * step.
+ * Checks that a leader without a lease serves a read only after hearing from a majority since the read was requested. `answered` lists the leader and
+ * the nodes it has heard from. They must form a majority in at least one of `configurations`, the configurations before and after the step.
  */
 export function confirmedRead(
   node: string,
@@ -47,13 +46,16 @@ export function confirmedRead(
   return { rule: 'current-leader', nodes: [node], sentence, term };
 }
 
-/** Reports a leader that still has a lease while another node leads a later term. */
+/** Reports a leader that still holds a lease while another node is leader of a later term. */
 export function oneLease(node: string, term: number, next: string, later: number): Verdict {
   const sentence = `${node} may still serve reads under its lease of term ${term}, and ${next} leads term ${later}`;
   return { rule: 'current-leader', nodes: [next, node], sentence, term: later };
 }
 
-/** Checks that a message of a session is delivered once, however often it is sent. `earlier` is the position at which it was delivered before. */
+/**
+ * Checks that a session message is delivered only once, no matter how many times it is sent. `earlier` is the position of its previous delivery, if
+ * any.
+ */
 export function deliveredOnce(node: string, position: number, earlier: number | undefined): Verdict {
   if (earlier === undefined || earlier === position) return null;
   const sentence = `${node} delivers a message of a session at position ${position}, which was delivered at position ${earlier}`;
@@ -61,8 +63,8 @@ export function deliveredOnce(node: string, position: number, earlier: number | 
 }
 
 /**
- * Checks that the cluster never forgets which messages of a session were acknowledged, even if an old one comes again. It could deliver them again
- * otherwise. The numbers are those of the last acknowledged message before and after a step.
+ * Checks that the cluster never forgets which of a session's messages were acknowledged, even if an old message is resent. Otherwise it could deliver
+ * them twice. `before` and `after` are the last acknowledged sequence numbers before and after a step.
  */
 export function keepsAcknowledgements(node: string, session: number, before: number, after: number): Verdict {
   if (after >= before) return null;
@@ -70,7 +72,7 @@ export function keepsAcknowledgements(node: string, session: number, before: num
   return { rule: 'delivered-once', nodes: [node], sentence };
 }
 
-/** Checks that an acknowledged message is delivered at the position that its caller is told. */
+/** Checks that an acknowledged message is delivered at the position reported to its caller. */
 export function acknowledgedMessage(node: string, position: number, isThere: boolean): Verdict {
   if (isThere) return null;
   const sentence = `${node} acknowledges a message at position ${position}, where no node has delivered it`;
@@ -78,7 +80,8 @@ export function acknowledgedMessage(node: string, position: number, isThere: boo
 }
 
 /**
- * Checks that a message is delivered at most as often as callers have broadcast it, and never if its caller was told that it certainly had no effect.
+ * Checks that a message is delivered no more often than it was broadcast. A broadcast that was reported to its caller as a definite failure must
+ * never be delivered.
  */
 export function refusedMessage(node: string, isRefused: boolean): Verdict {
   if (!isRefused) return null;
@@ -86,7 +89,7 @@ export function refusedMessage(node: string, isRefused: boolean): Verdict {
   return { rule: 'true-answer', nodes: [node], sentence };
 }
 
-/** Checks that a node drops messages only if its application has them in a whole snapshot, or in its own database. */
+/** Checks that a node discards messages only after its application has saved them, either in a complete snapshot or in its own database. */
 export function keptMessages(node: string, position: number, kept: number): Verdict {
   if (position <= kept) return null;
   const sentence = `${node} drops its log up to message ${position}, and its application has kept only ${kept}`;
@@ -100,7 +103,7 @@ export function stopsAfterFailure(node: string, position: number, hasFailed: boo
   return { rule: 'application', nodes: [node], sentence };
 }
 
-/** Reports a caller that waits for an answer that will never come. `why` is the reason. */
+/** Reports a caller that is waiting for a response that will never arrive. `why` gives the reason. */
 export function waitsInVain(node: string, why: string): Verdict {
   return {
     rule: 'waiting-callers',

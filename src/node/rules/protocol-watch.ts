@@ -28,28 +28,28 @@ import {
 import { StateLog } from './state-log.ts';
 
 /**
- * Compares the nodes of a simulated cluster after every step, and tells of the first step that breaks a rule of Raft. Clients notice the
- * effects much later, if at all. A step is compared only in the parts that it has changed.
+ * Compares the nodes of a simulated cluster after every step and reports the first step that breaks a Raft rule. Clients would notice the effects
+ * much later, if at all. Only the state that a step changed is checked.
  */
 export class ProtocolWatch {
   readonly coverage = new StateCoverage();
   readonly #facts: ProtocolFacts<Entry>;
   readonly #callers: CallerWatch;
-  /** The latest state of each node. A node that has ended keeps its last one. */
+  /** The latest state of each node. A node that is down keeps its last state. */
   readonly #states = new Map<NodeId, State>();
-  /** The nodes that have started and taken no step yet. `#states` still has their states from before the start. */
+  /** The nodes that have started but not yet taken a step. `#states` still holds their state from before the restart. */
   readonly #starting = new Set<NodeId>();
   readonly #clocks = new Map<NodeId, () => number>();
-  /** The number of the write that stores the last vote of each node. */
+  /** For each node, the sequence number of the write that persists its latest vote. */
   readonly #voteWrites = new Map<NodeId, number>();
 
-  /** Calls `onBroken` once for each rule. */
+  /** Calls `onBroken` at most once per rule. */
   constructor(onBroken: (rule: BrokenRule) => void) {
     this.#facts = new ProtocolFacts<Entry>(entryKind, onBroken);
     this.#callers = new CallerWatch((broken) => this.#facts.check(broken));
   }
 
-  /** The leader of the latest term among these nodes; null if none leads. */
+  /** Returns the leader with the highest term among these nodes, or null if none of them is a leader. */
   leaderAmong(nodes: readonly NodeId[]): NodeId | null {
     let latest: { readonly node: NodeId; readonly term: number } | null = null;
     for (const node of nodes) {
@@ -59,7 +59,7 @@ export class ProtocolWatch {
     return latest?.node ?? null;
   }
 
-  /** Makes the observer of a node that starts. `nowMs` reads the clock of the node. */
+  /** Creates the observer for a node that is starting. `nowMs` reads the node's clock. */
   observer(node: NodeId, nowMs: () => number): NodeObserver {
     this.#starting.add(node);
     this.#clocks.set(node, nowMs);
@@ -68,7 +68,7 @@ export class ProtocolWatch {
       stepped: (before, after, events, effects) => {
         if (this.#starting.delete(node)) {
           this.#started(node, before);
-          // The node has read its vote from its disk, so the vote is stored already.
+          // The vote was just read from disk, so it is already durable.
           this.#voteWrites.delete(node);
         }
         this.#stepped(node, before, after);
@@ -84,14 +84,14 @@ export class ProtocolWatch {
         this.#callers.message(event, from, to, message);
         if (event !== 'send' || message.kind !== 'vote' || !message.granted) return;
         const { term = 0, votedFor = null } = this.#states.get(from) ?? {};
-        // The sender may have voted for itself as a candidate. No message tells of such a vote, so it is noted here.
+        // The sender may have voted for itself as a candidate. No message reveals a self-vote, so record it here.
         if (term === message.term && votedFor !== null) this.#facts.granted(from, votedFor, term);
         this.#facts.granted(from, to, message.term);
       },
     };
   }
 
-  /** Compares a node that has started again with what it had stored before. */
+  /** Checks a restarted node's state against what it had persisted earlier. */
   #started(node: NodeId, now: State): void {
     const last = this.#states.get(node);
     this.#callers.started(node, now, last === undefined);
@@ -105,7 +105,7 @@ export class ProtocolWatch {
     if (durableWrite >= last.termWrite) this.#facts.check(durableVote(node, { term, votedFor: null }, now));
     if (votedFor !== null && now.term === term && this.#hasStoredVote(node, last))
       this.#facts.check(durableVote(node, last, now));
-    // The node may have stored a newer snapshot of the leader without installing it. That snapshot replaces the log.
+    // The node may have stored a newer snapshot from the leader without installing it. In that case, the snapshot replaces the log.
     if (now.logStart.index <= last.commitIndex)
       this.#facts.check(durableLog(node, durableIndex, new StateLog(last), new StateLog(now)));
   }
@@ -132,20 +132,18 @@ export class ProtocolWatch {
     const { term, votedFor, log } = after;
     if (before.term === term) this.#facts.check(oneVote(voter, term, votedFor, before.votedFor));
     const candidate = votedFor === null ? undefined : this.#states.get(votedFor);
-    // The check needs the voter's log at the time of the vote. This log is unknown if the same step has changed it.
+    // The check needs the voter's log as of the vote, which is unknown if the same step also changed the log.
     if (votedFor === null || candidate?.role.name !== 'candidate' || candidate.term !== term || log !== before.log)
       return;
     const [own, other] = [new StateLog(after), new StateLog(candidate)];
     this.#facts.check(electionRestriction(voter, own, votedFor, other, term));
   }
 
-  /**
-   * Checks the election of a leader. The votes are checked first, because missing votes may be the cause of a second leader or of missing entries.
-   */
+  /** Checks a leader's election. Votes are checked first, because missing votes may be the root cause of a second leader or of missing entries. */
   #elected(node: NodeId, before: State, after: State): void {
     const { term } = after;
     const voters = this.#nodesWhere((state, voter) => {
-      // A node in a later term counts as a voter, because it may have voted for anybody in this term.
+      // Assume that a node in a later term granted its vote, because it could have voted for any candidate in this term.
       if (state.term !== term) return state.term > term;
       return state.votedFor === node && this.#hasStoredVote(voter, state);
     });
@@ -167,12 +165,12 @@ export class ProtocolWatch {
     return [...this.#states].filter(([node, state]) => holds(state, node)).map(([node]) => node);
   }
 
-  /** Checks each matchIndex that a step of the leader has changed. */
+  /** Checks each matchIndex that changed during the leader's step. */
   #checkProgress(leader: NodeId, before: State, after: State): void {
     const members = latestConfiguration(after);
     const [was, is] = [progressOf(before), progressOf(after)];
     if (was === is) return;
-    // Whether the members have the same places before and after the step. A leader stores the progress of its followers by these places.
+    // Whether each member is in the same slot of the configuration before and after the step. A leader indexes follower progress by slot.
     const hasSamePlaces = latestConfiguration(before) === members;
     for (const [place, { id }] of members.entries()) {
       const match = is[place]?.match ?? 0;
@@ -184,7 +182,7 @@ export class ProtocolWatch {
   #checkMatch(leader: NodeId, state: State, follower: NodeId, match: number): void {
     const other = this.#states.get(follower);
     const { term } = state;
-    // A follower in a later term may have dropped entries that it had acknowledged. One in an earlier term has acknowledged nothing to
+    // A follower in a later term may have dropped entries that it had acknowledged. A follower in an earlier term has not acknowledged anything to
     // this leader.
     if (other === undefined || other.term > term) return;
     const progress = { match, stored: Math.max(other.durableIndex, other.logStart.index), term };
@@ -204,8 +202,8 @@ export class ProtocolWatch {
   }
 
   /**
-   * Compares the new entries of a node with the entries of all other logs. The log of one leader is not enough, because one step may handle messages
-   * of several terms.
+   * Checks a node's new entries against all other logs. Checking against one leader's log is not enough, because a single step may handle messages
+   * from several terms.
    */
   #checkEntries(node: NodeId, before: State | null, after: State): void {
     const log = new StateLog(after);
@@ -217,7 +215,7 @@ export class ProtocolWatch {
     }
   }
 
-  /** Checks that the log which is left after a snapshot of the leader follows from that snapshot. */
+  /** Checks that any entries retained after installing a leader's snapshot are a valid continuation of that snapshot. */
   #checkJoint(node: NodeId, { log, logStart }: State): void {
     if (log.length > 0) this.#facts.logged(node, log.first, log.get(log.first), logStart.term);
   }
@@ -236,13 +234,13 @@ export class ProtocolWatch {
     if (leader === undefined || leader === node || state?.term !== term) return;
     const match = matchIndexOf(state, node);
     if (log.last >= match) return;
-    // A node cannot have acknowledged an entry that it never had in this term. If the leader's matchIndex says so, the mistake is the leader's.
+    // A node cannot have acknowledged an entry that it never had in this term. If the leader's matchIndex claims otherwise, the leader is at fault.
     if (before.term === term && before.log.last >= match)
       this.#facts.check(keepsAcknowledged(node, log.last, { leader, match, term }));
     else this.#checkMatch(leader, state, node, match);
   }
 
-  /** Checks that a node has a reason to refuse a vote or entries. A refusal without a reason loses no data, but it may stop the cluster. */
+  /** Checks that a node has a valid reason to reject a vote request or entries. A needless rejection loses no data, but it can stall the cluster. */
   #checkRefusal(
     node: NodeId,
     before: State,
@@ -254,7 +252,7 @@ export class ProtocolWatch {
     if (!isVote && message.kind !== 'append-rejected') return;
     const { term } = message;
     const other = this.#states.get(to);
-    // A message of an earlier term is refused, whatever it contains.
+    // A message from an earlier term is rejected regardless of its contents.
     const isLate = events.some((event) => event.type === 'receive' && event.from === to && event.message.term < term);
     if (other?.term !== term || after.term !== term || isLate) return;
     const log = new StateLog(other);
@@ -271,7 +269,7 @@ export class ProtocolWatch {
   #commits(node: NodeId, before: State, after: State): void {
     const { log, commitIndex, term } = after;
     const isCounted = before.role.name === 'leader' && after.role.name === 'leader' && before.term === term;
-    // The majority is checked if this node counted it as the leader, or if it is the first to commit the entry. Other followers only learn the commit
+    // Check for a majority if this node counted replicas as leader, or if it is the first to commit the entry. Other followers just learn the commit
     // index from their leader.
     if (isCounted || commitIndex > this.#facts.lastCommitted) this.#checkCounting(node, before, after, isCounted);
     for (let index = Math.max(before.commitIndex + 1, log.first); index <= commitIndex; index++)
@@ -280,8 +278,8 @@ export class ProtocolWatch {
   }
 
   /**
-   * Checks that a majority has stored a committed entry. `isCounted` means that the node led its term before and after the step, so it committed by
-   * counting the nodes that have the entry.
+   * Checks that a majority has stored a committed entry. `isCounted` means that the node was leader of the same term before and after the step, so it
+   * committed the entry by counting replicas.
    */
   #checkCounting(node: NodeId, before: State, after: State, isCounted: boolean): void {
     const { commitIndex, term } = after;
@@ -293,8 +291,8 @@ export class ProtocolWatch {
         (commitIndex <= state.durableIndex && new StateLog(state).termAt(commitIndex) === entryTerm),
     );
     const configurations = [before, after].map(latestConfiguration);
-    // A leader that commits a joint configuration appends the next configuration in the same step. If this step also deposes the leader, its log in
-    // `after` may lack the next configuration, so it is added here.
+    // A leader that commits a joint configuration appends the next configuration in the same step. If that step also deposes the leader, the next
+    // configuration may be missing from the log in `after`, so add it here.
     if (before.role.name === 'leader' && term > before.term) configurations.push(settled(latestConfiguration(before)));
     this.#facts.check(commitMajority(node, commitIndex, term, holders, configurations));
   }
@@ -314,12 +312,12 @@ const entryKind = {
 
 const noProgress: readonly Progress[] = [];
 
-/** The knowledge of a leader about the log of each member, by place in the latest configuration. Empty for other nodes. */
+/** Returns a leader's replication progress for each member, in the order of the latest configuration. Empty if the node is not a leader. */
 function progressOf({ role }: State): readonly Progress[] {
   return role.name === 'leader' ? role.progress : noProgress;
 }
 
-/** The last entry that the member has stored according to the leader; 0 for none. */
+/** Returns the index of the last entry that the leader believes the member has stored, or 0 if there is none. */
 function matchIndexOf(leader: State, member: NodeId): number {
   const place = latestConfiguration(leader).findIndex(({ id }) => id === member);
   return progressOf(leader)[place]?.match ?? 0;

@@ -12,10 +12,10 @@ type Verdict = BrokenRule | null;
 
 /** The known part of a node's log. */
 export interface KnownLog {
-  /** The index before that of the first entry. */
+  /** The index just before the first entry. */
   readonly start: number;
   readonly last: number;
-  /** The term of the entry at this index. Null if the log does not have the entry. */
+  /** Returns the term of the entry at this index, or null if the entry is not in the log. */
   termAt(index: number): number | null;
 }
 
@@ -35,7 +35,10 @@ export interface CommittedEntry<E> {
 /** Whether two entries have the same term and content, as far as the content is known. */
 export type SameEntry<E> = (a: E, b: E) => boolean;
 
-/** Checks that a term has at most one leader, which is elected once. `earlier` was elected before `node`. */
+/**
+ * Checks that each term has at most one leader, and that this leader is elected only once. `earlier` is the node already elected in this term, if
+ * any.
+ */
 export function electionSafety(node: string, term: number, earlier: string | undefined): Verdict {
   if (earlier === undefined) return null;
   const sentence =
@@ -43,7 +46,7 @@ export function electionSafety(node: string, term: number, earlier: string | und
   return { rule: 'election-safety', nodes: [node, earlier], sentence, term };
 }
 
-/** Checks that a node votes for at most one candidate in a term. `earlier` is the candidate that had its vote before. */
+/** Checks that a node votes for at most one candidate per term. `earlier` is the candidate it previously voted for. */
 export function oneVote(node: string, term: number, candidate: string | null, earlier: string | null): Verdict {
   if (earlier === null || earlier === candidate) return null;
   const sentence = `${node} votes for ${candidate} in term ${term}, though it had voted for ${earlier}`;
@@ -65,7 +68,10 @@ export function electionRestriction(
   return { rule: 'election-restriction', nodes: [voter, candidate], sentence, term };
 }
 
-/** Checks that a node refuses its vote only if it has voted for another candidate, or has a newer log. `mayVote` means that neither is the case. */
+/**
+ * Checks that a node denies its vote only if it has voted for another candidate or its own log is more up-to-date. `mayVote` is true if neither
+ * applies.
+ */
 export function neededRefusal(voter: string, candidate: string, term: number, mayVote: boolean): Verdict {
   if (!mayVote) return null;
   const sentence = `${voter} refuses ${candidate} its vote in term ${term}, though it has voted for nobody and has no newer log`;
@@ -73,8 +79,8 @@ export function neededRefusal(voter: string, candidate: string, term: number, ma
 }
 
 /**
- * Checks that a follower refuses entries of its leader only if the two logs differ at `index`, directly before these entries. `logs` are those of the
- * follower before and after the step.
+ * Checks that a follower rejects its leader's entries only if the two logs differ at `index`, the index just before those entries. `logs` holds the
+ * follower's log before and after the step.
  */
 export function refusesConflictsOnly(
   node: string,
@@ -90,8 +96,8 @@ export function refusesConflictsOnly(
 }
 
 /**
- * Checks that a majority has stored its votes for a leader. `voters` must be a majority in at least one of `configurations`, because the step may
- * have changed the members.
+ * Checks that a majority has persisted a vote for the leader. The step may have changed the membership, so `voters` only needs to be a majority in
+ * one of `configurations`.
  */
 export function voteMajority(
   node: string,
@@ -105,7 +111,7 @@ export function voteMajority(
   return { rule: 'vote-majority', nodes: [node], sentence, term };
 }
 
-/** Checks that a leader has every entry that was committed before its term. `by` was the first to commit the entry at `index`. */
+/** Checks that a leader has every entry that was committed before its term. `by` is the node that first committed the entry at `index`. */
 export function leaderCompleteness<E extends { readonly term: number }>(
   node: string,
   term: number,
@@ -123,8 +129,8 @@ export function leaderCompleteness<E extends { readonly term: number }>(
 }
 
 /**
- * Checks that two entries with the same index and term have the same content, and follow entries of the same term. So their logs are the same up to
- * there.
+ * Checks that two entries with the same index and term have the same content, and that their preceding entries have the same term. By induction, the
+ * two logs are identical up to that index.
  */
 export function logMatching<E extends { readonly term: number }>(
   index: number,
@@ -141,17 +147,17 @@ export function logMatching<E extends { readonly term: number }>(
   return { rule: 'log-matching', nodes: [own.node, known.node], sentence, entry: index, term };
 }
 
-/** Checks that a node drops entries only if they conflict with those of its leader. The node was in `term` before and after the step. */
+/** Checks that a node drops entries only if they conflict with its leader's log. The node was in `term` both before and after the step. */
 export function dropsConflictsOnly(node: string, term: number, before: KnownLog, after: KnownLog): Verdict {
   const { last } = after;
-  // Whether a snapshot has replaced the whole log. That is correct without a conflict.
+  // Whether a snapshot has replaced the entire log, which is allowed even without a conflict.
   const isReplaced = after.start > before.start && last === after.start;
   if (last >= before.last || isReplaced || differAt(before, after, last)) return null;
   const sentence = `${node} drops its log after entry ${last}, though nothing conflicts with it`;
   return { rule: 'log-matching', nodes: [node], sentence, entry: last + 1, term };
 }
 
-/** Checks that a leader keeps its whole log. The node led `term` before and after the step. */
+/** Checks that a leader never truncates its own log. The node was leader of `term` both before and after the step. */
 export function leaderAppendOnly(node: string, term: number, before: KnownLog, after: KnownLog): Verdict {
   const { last } = before;
   if (isKept(last, before, after)) return null;
@@ -165,7 +171,7 @@ export function keepsCommitted(node: string, commitIndex: number, before: KnownL
   return { rule: 'state-machine-safety', nodes: [node], sentence, entry: commitIndex };
 }
 
-/** Checks that a follower keeps the entries that it has acknowledged to the leader of its term. */
+/** Checks that a follower keeps the entries that it has acknowledged to its current leader. */
 export function keepsAcknowledged(
   node: string,
   last: number,
@@ -177,7 +183,8 @@ export function keepsAcknowledged(
 }
 
 /**
- * Checks that a follower has stored its log up to the matchIndex that its leader has for it. `stored` is the last entry that the follower has stored.
+ * Checks that a follower has persisted its log up to the matchIndex that the leader has recorded for it. `stored` is the index of the follower's last
+ * persisted entry.
  */
 export function followerProgress(
   leader: string,
@@ -202,7 +209,7 @@ export function acknowledgesOwn(node: string, leader: string, match: number, las
   return { rule: 'follower-progress', nodes: [node, leader], sentence, entry: match, term };
 }
 
-/** Checks that all nodes commit the same entry at an index. `known` is the entry that `by` committed there. */
+/** Checks that all nodes commit the same entry at a given index. `known` is the entry that node `by` committed there. */
 export function stateMachineSafety<E>(
   node: string,
   index: number,
@@ -216,7 +223,7 @@ export function stateMachineSafety<E>(
   return { rule: 'state-machine-safety', nodes: [node, by], sentence, entry: index };
 }
 
-/** Checks that all nodes deliver the same number of messages up to a log index. `known` is the number that `by` delivered. */
+/** Checks that all nodes deliver the same number of messages up to a given log index. `known` is the number that node `by` delivered. */
 export function samePosition(node: string, index: number, position: number, known: number, by: string): Verdict {
   if (position === known) return null;
   const sentence = `${node} has delivered ${position} messages up to entry ${index}, and ${by} ${known}`;
@@ -224,8 +231,8 @@ export function samePosition(node: string, index: number, position: number, know
 }
 
 /**
- * Checks that a majority has stored a committed entry. The nodes with the entry must be a majority in at least one of `configurations`, because the
- * step may have changed the members.
+ * Checks that a majority has stored a committed entry. The step may have changed the membership, so `holders` only needs to be a majority in one of
+ * `configurations`.
  */
 export function commitMajority(
   node: string,
@@ -240,14 +247,14 @@ export function commitMajority(
   return { rule: 'commit-majority', nodes: [node], sentence, entry: index, term };
 }
 
-/** Checks that a leader commits only entries of its own term by counting the nodes that have them. */
+/** Checks that a leader never commits an entry from another term by counting replicas. */
 export function commitTerm(node: string, term: number, index: number, entryTerm: number | null): Verdict {
   if (entryTerm === null || entryTerm === term) return null;
   const sentence = `${node} leads term ${term}, and commits entry ${index} of term ${entryTerm} by counting`;
   return { rule: 'commit-term', nodes: [node], sentence, entry: index, term };
 }
 
-/** Checks that a node that starts again has its stored term and vote, or a later term. */
+/** Checks that a restarted node recovers its persisted term and vote, or a later term. */
 export function durableVote(
   node: string,
   stored: { readonly term: number; readonly votedFor: string | null },
@@ -266,21 +273,21 @@ export function durableVote(
   };
 }
 
-/** Checks that a node that starts again still has the entry at `index`, which it had stored. */
+/** Checks that a restarted node still has the entry that it had persisted at `index`. */
 export function durableLog(node: string, index: number, stored: KnownLog, now: KnownLog): Verdict {
   if (index <= now.last && !differAt(stored, now, index)) return null;
   const sentence = `${node} had stored entry ${index}, and started again without it: its log ends at ${now.last}`;
   return { rule: 'durable-log', nodes: [node], sentence, entry: index };
 }
 
-/** Checks that a snapshot has the term of its last entry. */
+/** Checks that a snapshot's term matches the term of the last entry it covers. */
 export function snapshotTerm(node: string, index: number, term: number, committedTerm: number): Verdict {
   if (term === committedTerm) return null;
   const sentence = `${node} has a snapshot up to entry ${index} of term ${term}, which is of term ${committedTerm}`;
   return { rule: 'snapshot', nodes: [node], sentence, entry: index };
 }
 
-/** Checks that a snapshot has the latest members that were committed up to its last entry. */
+/** Checks that a snapshot contains the latest committed configuration as of its last entry. */
 export function snapshotMembers(
   node: string,
   index: number,
@@ -292,13 +299,13 @@ export function snapshotMembers(
   return { rule: 'snapshot', nodes: [node], sentence: `${has}, who were ${membersInWords(committed)}`, entry: index };
 }
 
-/** Whether both logs have an entry at this index, with different terms. */
+/** Whether the two logs have entries with different terms at this index. */
 function differAt(one: KnownLog, other: KnownLog, index: number): boolean {
   const [a, b] = [one.termAt(index), other.termAt(index)];
   return a !== null && b !== null && a !== b;
 }
 
-/** Whether `after` has the entry of `before` at this index, in its log or in a snapshot. */
+/** Whether the entry at this index in `before` is still present in `after`, either in the log or in a snapshot. */
 function isKept(index: number, before: KnownLog, after: KnownLog): boolean {
   const own = before.termAt(index);
   return own === null || index <= after.start || after.termAt(index) === own;
@@ -310,8 +317,8 @@ function onlyHaveStored(nodes: readonly string[]): string {
 }
 
 /**
- * Checks whether `holders` are a majority of the voters in at least one of the configurations. Returns null if they are, and otherwise the names of
- * the voters. While members change, a configuration needs two majorities: one of the voters before the change, and one of those after it.
+ * Checks whether `holders` form a majority of the voters in at least one of the configurations. Returns null if so. Otherwise, returns the names of
+ * the voter set that lacks a majority. A joint configuration requires separate majorities of the old and the new voters.
  */
 export function missingMajority(
   configurations: readonly (readonly TracedMember[])[],

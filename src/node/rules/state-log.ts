@@ -1,7 +1,7 @@
 import type { State } from '../../raft/protocol/state.ts';
 import type { KnownLog } from './rules.ts';
 
-/** The log of a node's state, in the form that the rules use. */
+/** Adapts the log in a node's state to the interface that the rules use. */
 export class StateLog implements KnownLog {
   readonly #state: Pick<State, 'log' | 'logStart'>;
 

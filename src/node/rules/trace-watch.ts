@@ -15,8 +15,8 @@ import { acknowledgesOwn, commitMajority, durableLog, durableVote, keepsAcknowle
 import { TracedLog } from './traced-log.ts';
 
 /**
- * Finds broken rules of Raft in the traces of nodes. Clocks differ, and a killed node loses its last lines. So each node is compared with its
- * own past, in the order of its lines, and with other nodes only by facts that stay true.
+ * Detects Raft rule violations in node traces. Clocks differ between nodes, and a killed node loses its last trace lines. Each node is therefore
+ * checked against its own history, in trace order. Comparisons across nodes use only facts that cannot change.
  */
 export class TraceWatch {
   readonly #facts: ProtocolFacts<TracedEntry>;
@@ -24,7 +24,7 @@ export class TraceWatch {
   /** The nodes whose traces have gaps. */
   readonly incomplete = new Set<string>();
 
-  /** Calls `onBroken` once for each rule. */
+  /** Calls `onBroken` at most once per rule. */
   constructor(onBroken: (rule: BrokenRule) => void) {
     this.#facts = new ProtocolFacts<TracedEntry>(entryKind, onBroken);
   }
@@ -33,14 +33,14 @@ export class TraceWatch {
   take(event: TraceEvent): void {
     const node = this.#nodes.get(event.node);
     if (event.event === 'recovered') this.#recovered(event, node);
-    // Lines are checked only after the line `recovered`, which tells what a started node had on its disk.
+    // Checking starts only after the `recovered` line, which describes what was on the node's disk at startup.
     else if (node?.boot === event.boot) this.#take(node, event);
     else if (event.event !== 'start') this.incomplete.add(event.node);
   }
 
   /**
-   * Notes that a line of a node is unreadable, or that lines are missing (`isLeftOut`). The node is not checked until it starts again. A killed node
-   * often leaves half a line, which is no gap.
+   * Records that a node's trace has an unreadable line or, if `isLeftOut` is true, missing lines. The node is not checked again until it restarts. A
+   * killed node often leaves a partial line, which does not count as a gap.
    */
   missed(name: string, isLeftOut: boolean): void {
     if (isLeftOut) this.incomplete.add(name);
@@ -86,7 +86,7 @@ export class TraceWatch {
     }
   }
 
-  /** Notes that a node has started, and compares it with what it had stored before. */
+  /** Records that a node has started, and checks its state against what it had persisted earlier. */
   #recovered(event: RecoveredTrace, before: TracedNode | undefined): void {
     const { node: name, boot, term, votedFor, index, terms, configurations } = event;
     const log = TracedLog.recovered(terms, index, before?.log ?? null);
@@ -118,10 +118,10 @@ export class TraceWatch {
     const { name, term, log } = now;
     const { vote, acknowledged } = before;
     if (vote !== null) this.#facts.check(durableVote(name, vote, { term, votedFor }));
-    // The node may have stored a newer snapshot of the leader without installing it. That snapshot replaces the log.
+    // The node may have stored a newer snapshot from the leader without installing it. In that case, the snapshot replaces the log.
     if (log.start > before.commit) return;
-    // Uncommitted entries are compared only if the node starts in the term that its trace ended with. Otherwise a leader of a later term may have
-    // replaced them, in steps whose trace lines are lost.
+    // Compare uncommitted entries only if the node restarts in the same term in which its trace ended. Otherwise, a later leader may have replaced
+    // them during steps whose trace lines were lost.
     const acknowledgedTo = acknowledged?.term === term ? acknowledged.match : 0;
     const led = before.isLeader && before.term === term ? before.durable : 0;
     const stored = Math.max(Math.min(before.durable, before.commit), acknowledgedTo, led);
@@ -146,8 +146,8 @@ export class TraceWatch {
       node.newMembers = entry.members ?? node.newMembers;
       this.#logged(node, index + place);
     }
-    // A new leader appends its first entry in the step that elects it. The election is checked after the trace line of this entry, because only then
-    // is the leader's log completely known.
+    // A new leader appends its first entry in the same step in which it is elected. The leader's log is not fully known until that entry is traced,
+    // so the election is checked here.
     if (!node.isElected) return;
     node.isElected = false;
     this.#facts.elected(name, term, log);
@@ -166,8 +166,8 @@ export class TraceWatch {
 
   #committed(node: TracedNode, { commitIndex, term, position }: CommitTrace): void {
     const { name, log, accepted, durable, members, newMembers } = node;
-    // The majority is checked only for entries of the leader's own term, because a leader commits no others by counting. It committed an entry of
-    // another term as a follower, earlier in the same step.
+    // Check for a majority only if the entry is from the leader's own term, because a leader commits no other entries by counting replicas. An entry
+    // from another term must have been committed earlier in the same step, while the node was still a follower.
     if (node.isLeader && log.termAt(commitIndex) === term) {
       const holders = [...accepted].filter(([, match]) => match >= commitIndex).map(([id]) => id);
       if (durable >= commitIndex) holders.push(name);
@@ -207,31 +207,31 @@ export class TraceWatch {
   }
 }
 
-/** The state of a node, as far as its own lines tell it. */
+/** A node's state, reconstructed from its own trace. */
 interface TracedNode {
   readonly name: string;
-  /** The number of the node's present start, from 1. It is 0 if lines are missing. */
+  /** The node's current boot number, starting at 1. It is 0 if trace lines are missing. */
   boot: number;
   term: number;
   isLeader: boolean;
-  /** Whether the node was just elected, and the trace line of its first entry as the leader has not come yet. */
+  /** Whether the node has just been elected and its first entry as leader has not yet appeared in the trace. */
   isElected: boolean;
   readonly log: TracedLog;
-  /** `members` are the members before the latest step, and `newMembers` are those after it. */
+  /** `members` is the membership before the latest step, and `newMembers` is the membership after it. */
   members: readonly TracedMember[];
   newMembers: readonly TracedMember[];
   durable: number;
   commit: number;
   /** For a leader, the last entry that each follower has acknowledged. */
   readonly accepted: Map<string, number>;
-  /** The last vote that the node has sent to another node. A node stores its vote before it sends it. */
+  /** The last vote that the node sent to another node. A vote is persisted before it is sent. */
   vote: { readonly votedFor: string; readonly term: number } | null;
-  /** The last entry that the node has acknowledged to a leader, in the latest term in which it did so. */
+  /** The last entry that the node acknowledged to a leader, in the most recent term in which it acknowledged any. */
   acknowledged: { readonly leader: string; readonly match: number; readonly term: number } | null;
 }
 
 const entryKind = {
-  /** Whether two entries are the same, as far as their content is known. A trace lacks the content of entries that a node found on its disk. */
+  /** Whether two entries are equal, as far as their content is known. A trace omits the content of entries recovered from disk. */
   isSame: (a: TracedEntry, b: TracedEntry) =>
     a.term === b.term && (a.what === '' || b.what === '' || a.what === b.what),
   membersOf: ({ members }: TracedEntry) => members ?? null,

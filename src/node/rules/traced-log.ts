@@ -1,7 +1,7 @@
 import type { RecoveredTrace, TracedEntry } from '../trace.ts';
 import type { KnownLog } from './rules.ts';
 
-/** The log of a node, as far as its trace tells it. It begins after the entry `start`, which a snapshot covers. */
+/** A node's log, reconstructed from its trace. The log begins after index `start`, which is covered by a snapshot. */
 export class TracedLog implements KnownLog {
   start: number;
   last: number;
@@ -15,8 +15,8 @@ export class TracedLog implements KnownLog {
   }
 
   /**
-   * Makes the log that a node had on its disk at its start. The trace has only the terms of the entries. Their content comes from `before`, the log
-   * of the node before the start.
+   * Reconstructs the log that a node recovered from disk at startup. The trace records only the entries' terms, so their content is taken from
+   * `before`, the node's log before the restart.
    */
   static recovered(terms: RecoveredTrace['terms'], last: number, before: TracedLog | null): TracedLog {
     const [[start, startTerm] = [0, 0], ...changes] = terms;
@@ -43,7 +43,7 @@ export class TracedLog implements KnownLog {
     this.#entries.set(this.last, entry);
   }
 
-  /** Adds the content of an entry of which the log may know only the term. */
+  /** Fills in the content of an entry for which only the term may be known. */
   know(index: number, entry: TracedEntry): void {
     this.#entries.set(index, entry);
   }
@@ -53,7 +53,7 @@ export class TracedLog implements KnownLog {
     this.last = Math.min(this.last, last);
   }
 
-  /** Replaces the log up to `index` by a snapshot. Later entries stay only if the log has the last entry of the snapshot. */
+  /** Replaces the log up to `index` with a snapshot. Later entries are kept only if the log contains the snapshot's last entry. */
   restart(index: number, term: number): void {
     if (this.termAt(index) === term) {
       this.forget(index);

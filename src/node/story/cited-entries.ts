@@ -4,7 +4,7 @@ import type { Operation, Pair } from '../../history/operation.ts';
 import type { Focus } from '../../system/story.ts';
 import type { AppendTrace } from '../trace.ts';
 
-/** A log entry that belongs to an anomaly. */
+/** A log entry involved in an anomaly. */
 export interface CitedEntry {
   readonly index: number;
   readonly term: number;
@@ -18,24 +18,24 @@ interface Wanted {
   readonly sinceNs: number;
   readonly untilNs: number;
   left: number;
-  /** Groups of values in JSON. An entry matches if its command contains all values of one group. */
+  /** Groups of JSON-encoded values. An entry matches if its command contains every value in some group. */
   readonly groups: readonly (readonly string[])[];
-  /** The key of the operation in JSON. An entry that matches no group is compared with this key, because a node may have computed the value. */
+  /** The operation's JSON-encoded key. An entry that matches no group is matched by key instead, because a node may have computed the value. */
   readonly key: string | null;
 }
 
-/** The maximum number of log entries for one operation. An operation that was repeated or split has several entries. */
+/** The maximum number of log entries per operation. An operation that was retried or split has several entries. */
 const mostEntries = 4;
 
 /**
- * Finds the log entries that an anomaly is about. An operation does not have the indices of its entries, so they are found by the values in them. The
- * same command may be in the log more than once.
+ * Finds the log entries involved in an anomaly. Operations do not record their log indices, so entries are matched by the values they contain. The
+ * same command may appear in the log more than once.
  */
 export class CitedEntries {
   readonly found: CitedEntry[] = [];
-  /** The entries that the anomaly itself cites. The story also tells how they were replicated. */
+  /** The entries that the anomaly cites directly. The story also describes how they were replicated. */
   readonly central: CitedEntry[] = [];
-  /** The entries that contain all values of an operation. Several concurrent operations may have written the same values. */
+  /** For each operation, the entries that contain all of its values. Several concurrent operations may have written the same values. */
   readonly #exact = new Map<Pair, CitedEntry[]>();
   readonly #cited: ReadonlySet<number>;
   readonly #wanted: readonly Wanted[];
@@ -102,7 +102,7 @@ export class CitedEntries {
   }
 }
 
-/** The key of an operation in JSON. Null for operations without a result, because their entries may appear at any time. */
+/** Returns an operation's JSON-encoded key. Returns null if the operation has no result, because its entries could appear at any time. */
 function keyOf({ invocation, completion }: Pair): string | null {
   return invocation.key === undefined || completion?.type !== 'ok' ? null : JSON.stringify(invocation.key);
 }

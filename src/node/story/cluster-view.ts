@@ -1,6 +1,6 @@
 import type { AppendTrace, MembersTrace, RecoveredTrace, TracedEntry, TraceEvent } from '../trace.ts';
 
-/** The state of a node according to its trace so far. */
+/** A node's state according to its trace so far. */
 export interface NodeView {
   readonly name: string;
   role: 'follower' | 'pre-candidate' | 'candidate' | 'leader';
@@ -10,17 +10,17 @@ export interface NodeView {
   last: number;
   durable: number;
   commit: number;
-  /** The index up to which the log is known to match that of the leader. */
+  /** The index up to which the log is known to match the leader's. */
   agreed: number;
-  /** The last snapshot that the node has received and not yet acknowledged: its sender, and the index of its last entry. */
+  /** The sender and last index of the latest snapshot that the node has received but not yet acknowledged. */
   offered: { readonly from: string; readonly index: number } | null;
-  /** The node's votes by term: those it sent, those on its disk, and its own as a candidate. */
+  /** The node's votes by term, including votes it sent, votes recovered from disk, and votes for itself as a candidate. */
   readonly votes: Map<number, string>;
-  /** The voters that the node knows. Null before the trace names them. */
+  /** The voters known to the node. Null until they appear in the trace. */
   voters: readonly string[] | null;
-  /** Whether the configuration is a joint one. */
+  /** Whether the node is in a joint configuration. */
   isJoint: boolean;
-  /** For a leader, the time at which each other node last answered it, on the leader's own clock. */
+  /** For a leader, when each peer last responded, measured on the leader's own clock. */
   readonly heardAt: Map<string, number>;
   /** The nodes that voted for this one, by term. */
   readonly votesFor: Map<number, Set<string>>;
@@ -28,7 +28,7 @@ export interface NodeView {
   readonly prevotesFor: Set<string>;
 }
 
-/** The number of entries that are kept for each node. Anomalies are rarely about older ones. */
+/** The number of entries kept per node. Anomalies rarely involve older entries. */
 const mostEntries = 20_000;
 
 const answersOfFollowers: readonly string[] = ['append-accepted', 'append-rejected', 'snapshot-taken'];
@@ -37,13 +37,13 @@ const answersOfFollowers: readonly string[] = ['append-accepted', 'append-reject
 export class ClusterView {
   readonly #nodes: ReadonlyMap<string, NodeView>;
   /**
-   * The highest entry that each follower has acknowledged in a term, since answers to heartbeats may name lower ones. If the clock of the follower is slow, the follower's own trace seems to store the
-   * entry later than that.
+   * The highest index that each follower has acknowledged in a term. The maximum is kept because heartbeat responses may carry a lower index. If a
+   * follower's clock is behind, its own trace appears to store the entry only after the leader received the acknowledgement.
    */
   readonly #accepted = new Map<string, { readonly term: number; readonly index: number }>();
   readonly isExact: boolean;
 
-  /** `isExact` tells whether all times come from one clock, as in a simulation. */
+  /** `isExact` is true if all timestamps come from a single clock, as in a simulation. */
   constructor(names: readonly string[], isExact: boolean) {
     this.isExact = isExact;
     this.#nodes = new Map(names.map((name) => [name, newView(name)]));
@@ -58,8 +58,8 @@ export class ClusterView {
   }
 
   /**
-   * The nodes that have stored this entry, or a snapshot that covers it. Outside of simulations, the trace of a killed node lacks its last lines,
-   * which may say that the entry was stored. So a node counts there as soon as the entry is in its log.
+   * Returns the nodes that have stored this entry or a snapshot that covers it. Outside a simulation, a node counts as soon as the entry is in its
+   * log, because a killed node may lose the trace line that reports the entry as durable.
    */
   holders(index: number, term: number): string[] {
     const has = ({ name, log, durable, commit }: NodeView): boolean => {
@@ -75,7 +75,7 @@ export class ClusterView {
     return this.nodes.find((node) => node.role === 'leader' && node.term === term);
   }
 
-  /** Whether `holders` are a majority of the voters that the node `by` knows. */
+  /** Whether `holders` form a majority of the voters known to node `by`. */
   isMajority(holders: readonly string[], by: NodeView): boolean {
     const voters = by.voters ?? this.nodes.map(({ name }) => name);
     return 2 * voters.filter((name) => holders.includes(name)).length > voters.length;
@@ -117,7 +117,7 @@ export class ClusterView {
       case 'snapshot':
         node.last = Math.max(node.last, event.index);
         if (event.installed) {
-          // A snapshot of the leader replaces the node's own entries, because they may differ from those of the leader.
+          // A snapshot from the leader replaces the node's own entries, because they may differ from the leader's.
           for (const index of node.log.keys()) if (index <= event.index) node.log.delete(index);
           node.durable = Math.max(node.durable, event.index);
         }
@@ -137,7 +137,7 @@ export class ClusterView {
         if (event.kind === 'vote' && event.granted === true) {
           node.votesFor.set(event.term, (node.votesFor.get(event.term) ?? new Set()).add(event.from));
         }
-        // Late answers to earlier requests for prevotes are ignored, as in the protocol.
+        // Ignore late responses to earlier prevote requests, as the protocol does.
         if (event.kind === 'prevote' && event.granted === true && event.term === node.term + 1)
           node.prevotesFor.add(event.from);
         if (event.kind === 'install-snapshot' && event.term >= node.term)
@@ -151,7 +151,7 @@ export class ClusterView {
     if (before?.term !== term || before.index < index) this.#accepted.set(node, { term, index });
   }
 
-  /** The first entry up to `upTo` whose term differs from that in the leader's log. Null if there is none. */
+  /** Returns the first index up to `upTo` at which the node's log and the leader's log have different terms, or null if there is none. */
   conflict(node: NodeView, leader: NodeView, upTo: number): number | null {
     for (let index = Math.max(node.agreed, upTo - mostEntries) + 1; index <= upTo; index++) {
       const [own, other] = [node.log.get(index), leader.log.get(index)];
@@ -162,8 +162,8 @@ export class ClusterView {
   }
 
   /**
-   * Sets the state of a node to what was on its disk at its start. The log may be shorter than the one that the node had in memory. It may also be
-   * longer than the known one, if the end of the node's earlier trace is lost.
+   * Resets a node's state to what it recovered from disk at startup. The recovered log may be shorter than the previous in-memory log. It may also be
+   * longer than the trace has shown so far, if the last lines before the restart were lost.
    */
   #recover(node: NodeView, { term, votedFor, index: last, snapshot, terms }: RecoveredTrace): void {
     drop(node, last);
@@ -177,7 +177,7 @@ export class ClusterView {
     }
   }
 
-  /** Returns the entry with this index and term from any node that has it. The trace of a node's start contains only the terms of the entries. */
+  /** Returns the entry with this index and term from any node that has it. A `recovered` trace line contains only the entries' terms. */
   #entry(index: number, term: number): TracedEntry {
     const holder = this.nodes.find(({ log }) => log.get(index)?.term === term);
     return holder?.log.get(index) ?? { term, what: 'from its disk' };
@@ -206,8 +206,8 @@ function drop(node: NodeView, after: number): void {
 }
 
 /**
- * Returns the names of the voters. While members change, these are the voters before and after the change. Sentences of a story then speak of a
- * majority of all of them, which is a simplification.
+ * Returns the names of the voters. During a membership change, this is the union of the old and new voters. As a simplification, stories refer to a
+ * single majority of that union.
  */
 export function votingMembers(members: MembersTrace['members']): string[] {
   return members.filter(({ standing }) => standing !== 'learner').map(({ id }) => id);

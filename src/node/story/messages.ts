@@ -13,7 +13,7 @@ interface UnderWay {
   told: Told;
 }
 
-/** The time after which a message counts as slow, in nanoseconds. If a slow message has not arrived by the end of the story, it counts as lost. */
+/** The delay after which a message counts as slow, in nanoseconds. A slow message that has not arrived by the end of the story counts as lost. */
 const slowAfterNs = 200e6;
 
 /** Follows each message from its sender to its receiver. */
@@ -21,11 +21,11 @@ export class Messages {
   readonly #scene: Scene;
   readonly #underWay = new Map<string, UnderWay>();
   /**
-   * The acknowledgements that were sent at the present time of the story. They are checked later, because another trace line of the same time may
+   * The acknowledgements sent at the story's current timestamp. Checking them is deferred, because another trace line with the same timestamp may
    * report that the entries are on disk.
    */
   #promises: UnderWay[] = [];
-  /** The messages that seem to arrive before they were sent, because the clocks of two machines differ. */
+  /** Messages that appear to arrive before they were sent because of clock skew between machines. */
   readonly #early = new Set<string>();
 
   constructor(scene: Scene) {
@@ -50,7 +50,7 @@ export class Messages {
     return [];
   }
 
-  /** Checks the acknowledgements that were sent before `timeNs`, because all trace lines of their moment are known by then. */
+  /** Checks the acknowledgements sent before `timeNs`. By now, all trace lines that share their timestamp have been seen. */
   passTo(timeNs: number): void {
     const [promise] = this.#promises;
     if (promise === undefined || promise.sentNs >= timeNs) return;
@@ -62,7 +62,7 @@ export class Messages {
     }
   }
 
-  /** The messages that were sent but have not arrived at `nowNs`. */
+  /** The messages that were sent but have not arrived by `nowNs`. */
   lost(nowNs: number): StoryStep[] {
     const old = [...this.#underWay.values()].filter(({ sentNs }) => nowNs - sentNs >= slowAfterNs);
     return old.map(({ sentNs, message, told }) => missed(sentNs, message, told));
@@ -75,10 +75,7 @@ function arrived(timeNs: number, sentNs: number, { from, to }: MessageTrace, tol
   return { ...told, timeNs, sentNs, kind: 'message', nodes: [to], from, words };
 }
 
-/**
- * Describes a message that does not arrive. A lost request for a vote is more important in a story than one that arrives, because it may prevent an
- * election.
- */
+/** Describes a message that never arrives. A lost vote request matters more to the story than a delivered one, because it may prevent an election. */
 function missed(timeNs: number, { kind, from, to }: MessageTrace, told: Told): StoryStep {
   const weight = kind.startsWith('request-') ? 3 : told.weight;
   const alike = `${told.alike ?? `${kind} ${from} ${to}`} lost`;
@@ -86,7 +83,7 @@ function missed(timeNs: number, { kind, from, to }: MessageTrace, told: Told): S
   return { ...told, timeNs, kind: 'lost', nodes: [to], from, words, weight, alike };
 }
 
-/** Describes a message when it is sent. */
+/** Describes a message at the time it is sent. */
 function tellMessage(scene: Scene, sender: NodeView, message: MessageTrace): Told {
   const { kind, from, to, term, index } = message;
   switch (kind) {
@@ -136,7 +133,7 @@ function tellMessage(scene: Scene, sender: NodeView, message: MessageTrace): Tol
   }
 }
 
-/** Describes the answer to a request for a prevote. The answer is important only if no election follows. */
+/** Describes a prevote response. The response matters only if no election follows. */
 function tellPrevote({ from, to, term, granted }: MessageTrace): Told {
   const words = granted === true ? `${from} would vote for ${to} in term ${term}` : `${from} would not vote for ${to}`;
   return { words, weight: 3, alike: `prevote ${from} ${to} ${granted}`, election: 'considered' };
@@ -160,7 +157,7 @@ function tellEntries({ cited }: Scene, { from, to, index, entries = 0 }: Message
   return { words: `${from} sends ${to} ${entriesInWords(last - entries + 1, last)}`, weight: isCited ? 2 : 5 };
 }
 
-/** Describes why a follower refuses entries. They come from a leader of an earlier term, or follow an entry that the follower does not have. */
+/** Describes why a follower rejects entries: either they come from a stale leader, or the follower lacks the entry that precedes them. */
 function tellRefusal({ view }: Scene, { last, log }: NodeView, { from, to, term, index }: MessageTrace): Told {
   const leader = view.node(to);
   const at = index ?? 0;
@@ -174,8 +171,8 @@ function tellRefusal({ view }: Scene, { last, log }: NodeView, { from, to, term,
 }
 
 /**
- * Describes the acknowledgement of entries. It is important if it is the follower's first for an uncommitted entry that the anomaly cites, or if it
- * answers a snapshot.
+ * Describes a follower's acknowledgement of entries. It matters to the story if it responds to a snapshot, or if it is the follower's first
+ * acknowledgement of an uncommitted entry cited by the anomaly.
  */
 function tellAcceptance(scene: Scene, sender: NodeView, message: MessageTrace): Told {
   const { log, offered } = sender;
@@ -203,8 +200,8 @@ function tellAcceptance(scene: Scene, sender: NodeView, message: MessageTrace): 
 }
 
 /**
- * Returns the reason for which an acknowledgement is false, or null. Answers of earlier terms are not judged, because they may have waited for the
- * disk while the log changed.
+ * Explains why an acknowledgement is false, or returns null. Responses from earlier terms are not checked, because the log may have changed while
+ * they were waiting for a disk write.
  */
 function whyFalse({ view }: Scene, sender: NodeView, { to, index, term }: MessageTrace): string | null {
   const upTo = index ?? 0;
@@ -218,8 +215,8 @@ function whyFalse({ view }: Scene, sender: NodeView, { to, index, term }: Messag
 }
 
 /**
- * Describes a false acknowledgement. A node often repeats it, so only the first one is important, and the first one for each entry that the anomaly
- * cites.
+ * Describes a false acknowledgement. Nodes often repeat these, so the story highlights only the first occurrence overall and the first for each entry
+ * cited by the anomaly.
  */
 function falsely(scene: Scene, { from, to, term, index }: MessageTrace, told: Told, why: string): Told {
   const cited = scene.cited.central.filter((entry) => entry.index <= (index ?? 0));

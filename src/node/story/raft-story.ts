@@ -17,27 +17,27 @@ import { Scene } from './scene.ts';
 import { entriesInWords, entryInWords } from './words.ts';
 
 /**
- * The time limit for a node to start an election after a majority has granted it a prevote, in nanoseconds. If it takes longer, the story reports a
- * mistake.
+ * How long a node may take to start an election after receiving prevotes from a majority, in nanoseconds. The story reports a longer delay as a
+ * violation.
  */
 const slowAfterNs = 200e6;
 
 /**
- * Explains an anomaly by the traces of this project's own Raft nodes. Compares each event with the states of all nodes, and says where Raft forbids
- * it.
+ * Explains an anomaly using the traces of the built-in Raft nodes. Checks each event against the state of all nodes and points out events that
+ * violate Raft.
  */
 export class RaftStory implements TraceStory {
   readonly #tell: (step: StoryStep) => void;
   readonly #electionTimeoutNs: number;
   readonly #scene: Scene;
   readonly #messages: Messages;
-  /** The operations that clients were told are done, by the index and term of their log entries. */
+  /** The operations that were acknowledged to clients, keyed by the index and term of their log entries. */
   readonly #acknowledged = new Map<string, Pair>();
-  /** For each node that has the prevotes of a majority and has not started an election: the time at which this was first so. */
+  /** The time at which each node reached a majority of prevotes. Includes only nodes that have not yet started an election. */
   readonly #electable = new Map<string, number>();
   #nowNs = 0;
 
-  /** `electionTimeoutMs` is the shortest election time-out. `view` is empty at first, and follows the traces. */
+  /** `electionTimeoutMs` is the minimum election timeout. `view` starts out empty and is updated from the traces. */
   constructor(view: ClusterView, electionTimeoutMs: number, focus: Focus, tell: (step: StoryStep) => void) {
     this.#tell = tell;
     this.#electionTimeoutNs = electionTimeoutMs * 1e6;
@@ -52,7 +52,7 @@ export class RaftStory implements TraceStory {
     this.#messages.passTo(timeNs);
     if (event.event === 'start') {
       this.#scene.startedNs.set(node.name, timeNs);
-      // A node cannot start an election while it is down, so the time of its prevotes is deleted.
+      // A node cannot start an election while it is down, so forget when it reached a majority of prevotes.
       this.#electable.delete(node.name);
     } else {
       this.#mustStand(node);
@@ -69,13 +69,13 @@ export class RaftStory implements TraceStory {
   }
 
   /**
-   * Returns what is wrong with an operation that a client was told is done, or an empty text. The entries of a write must be on the disks of a
-   * majority. A read must see what was committed before it began.
+   * Describes what is wrong with an operation that was acknowledged to a client, or returns an empty string. A write's entries must be durable on a
+   * majority of nodes. A read must see everything committed before it began.
    */
   objectionTo(pair: Pair): string {
     const { invocation, completion } = pair;
     const entries = this.#scene.cited.of(pair);
-    // A request may have several entries, because a node repeats it after a change of leader. The answer is about one that a majority holds.
+    // A request may have several entries, because a node retries it after a leader change. The response refers to an entry that a majority holds.
     const held = entries.filter(({ index, term }) => this.#scene.unlessHeld(index, term) === '');
     for (const { index, term } of held.length > 0 ? held : entries) this.#acknowledged.set(`${index} ${term}`, pair);
     const node = this.#scene.view.node(completion?.node ?? invocation.node ?? '');
@@ -85,7 +85,7 @@ export class RaftStory implements TraceStory {
     return objections.includes('') ? '' : (objections[0] ?? '');
   }
 
-  /** Tells of the messages that have not arrived. */
+  /** Reports the messages that never arrived. */
   finish(nowNs: number): void {
     for (const step of this.#messages.lost(nowNs)) this.#tell(step);
   }
@@ -154,7 +154,7 @@ export class RaftStory implements TraceStory {
     }
   }
 
-  /** Reports a node that has the prevotes of a majority, but does not start an election. Called before and after each event of the node. */
+  /** Reports a node that has received prevotes from a majority but does not start an election. Called before and after each of the node's events. */
   #mustStand(node: NodeView): void {
     const { name, role, isJoint, prevotesFor, term } = node;
     const last = this.#electable.get(name);
@@ -172,8 +172,8 @@ export class RaftStory implements TraceStory {
   }
 
   /**
-   * Describes the votes that a node has in a term. `but` is an objection if they are no majority. Both texts are empty while members change, because
-   * two majorities decide then.
+   * Describes the votes that a node received in a term. `but` holds an objection if they fall short of a majority. Both strings are empty during a
+   * membership change, which requires two majorities.
    */
   #votesInWords(node: NodeView, term: number): { readonly words: string; readonly but: string } {
     const voters = node.voters ?? this.#scene.view.nodes.map(({ name }) => name);
@@ -183,7 +183,7 @@ export class RaftStory implements TraceStory {
     return { words, but: this.#scene.view.isMajority(by, node) ? '' : ', although that is no majority' };
   }
 
-  /** Returns the reason for which a node should not have been elected, or an empty text. */
+  /** Explains why a node should not have been elected, or returns an empty string. */
   #mustNotLead(node: NodeView, term: number): string {
     const { view, cited } = this.#scene;
     const other = view.nodes.find((one) => one !== node && one.role === 'leader' && one.term === term);
@@ -198,8 +198,8 @@ export class RaftStory implements TraceStory {
   }
 
   /**
-   * Returns why a leader should not have stepped down, or an empty text. A leader that hears from a majority must not step down, unless it is
-   * removed.
+   * Explains why a leader should not have stepped down, or returns an empty string. A leader that hears from a majority must not step down unless it
+   * has been removed.
    */
   #mustNotResign(node: NodeView, atNs: number): string {
     const heard = [...node.heardAt]
@@ -207,7 +207,7 @@ export class RaftStory implements TraceStory {
       .map(([id]) => id);
     const isHeard = this.#scene.view.isMajority([node.name, ...heard], node);
     const isVoter = node.voters?.includes(node.name) ?? true;
-    // A leader that steps down while members change is not judged, because it needs the majorities of two groups.
+    // Do not flag a leader that steps down during a membership change, because it needs majorities of both the old and the new voters.
     return isHeard && isVoter && !node.isJoint
       ? `, although ${enumeration(heard)} ${heard.length > 1 ? 'have' : 'has'} just answered it: with itself that is a majority`
       : '';
@@ -237,8 +237,8 @@ export class RaftStory implements TraceStory {
       if (index <= node.commit || index > upTo || entry === undefined) continue;
       const isFirst = !committedNs.has(index);
       if (isFirst) committedNs.set(index, this.#nowNs);
-      // The objection that no majority has the entry on disk. It is used only if all times come from one clock. Otherwise a follower may seem to
-      // commit an entry before anybody else has stored it.
+      // Object if the entry is not durable on a majority, but only when all timestamps come from a single clock. With clock skew, a follower may
+      // appear to commit an entry before any other node has stored it.
       const doubt = isFirst ? this.#scene.unlessHeld(index, entry.term) : '';
       const but = this.#scene.view.isExact ? doubt : '';
       const words = `${node.name} commits ${entryInWords(index, entry)}${but}`;
@@ -274,7 +274,10 @@ export class RaftStory implements TraceStory {
     });
   }
 
-  /** Describes a change of the members. If more than one voter changes, Raft needs a joint configuration, in which both majorities decide. */
+  /**
+   * Describes a membership change. If more than one voter changes, Raft requires a joint configuration, in which both the old and the new majority
+   * must agree.
+   */
   #changedMembers({ name, role, voters, isJoint }: NodeView, { members }: MembersTrace): void {
     const next = votingMembers(members);
     const before = voters ?? this.#scene.view.nodes.map((node) => node.name);
@@ -282,8 +285,7 @@ export class RaftStory implements TraceStory {
     const isSettled = members.every(({ standing }) => standing === 'voter' || standing === 'learner');
     const isHasty = role === 'leader' && isSettled && !isJoint && changed.length > 1;
     const but = isHasty ? `, at once, although the majority of ${before.join(', ')} should have to agree` : '';
-    // Whether this is the first report of the change. Later reports of followers are less important, because followers only copy the change of their
-    // leader.
+    // Whether this is the first report of the change. Later reports from followers matter less, because followers just replicate the leader's change.
     const isFirst = this.#scene.isNews(`members ${JSON.stringify(members)}`);
     const words = `${name} goes by other members from now on: ${membersInWords(members)}${but}`;
     this.#happened(name, role === 'leader' || isFirst ? 2 : 4, words, { isWrong: isHasty });

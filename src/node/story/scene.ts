@@ -2,7 +2,7 @@ import { enumeration } from '../../checker/verdict.ts';
 import type { CitedEntries } from './cited-entries.ts';
 import type { ClusterView, NodeView } from './cluster-view.ts';
 
-/** The state of a story at one moment: the nodes, and the log entries that the anomaly is about. */
+/** A story's state at one point in time: the nodes and the log entries involved in the anomaly. */
 export class Scene {
   readonly view: ClusterView;
   readonly cited: CitedEntries;
@@ -11,7 +11,10 @@ export class Scene {
   /** The time at which each node last started. */
   readonly startedNs = new Map<string, number>();
   readonly #told = new Set<string>();
-  /** The log entries that a majority had on disk at some time, by index and term. They stay in this set even if the members change later. */
+  /**
+   * The log entries that were durable on a majority at some point, keyed by index and term. They stay in this set even if the membership changes
+   * later.
+   */
   readonly #held = new Set<string>();
 
   constructor(view: ClusterView, cited: CitedEntries) {
@@ -19,7 +22,7 @@ export class Scene {
     this.cited = cited;
   }
 
-  /** True only for the first call with this text, so that the story does not repeat itself. */
+  /** Returns true only the first time it is called with a given string. This keeps the story from repeating itself. */
   isNews(what: string): boolean {
     if (this.#told.has(what)) return false;
     this.#told.add(what);
@@ -27,8 +30,8 @@ export class Scene {
   }
 
   /**
-   * Returns an objection to an entry, such as `, although only n1 has entry 7 on disk`. Returns an empty text if the nodes with the entry are a
-   * majority of the voters that any one node knows.
+   * Returns an objection to an entry, such as `, although only n1 has entry 7 on disk`. Returns an empty string if the entry is held by a majority of
+   * the voters in at least one node's configuration.
    */
   unlessHeld(index: number, term: number): string {
     const holders = this.view.holders(index, term);
@@ -39,11 +42,11 @@ export class Scene {
   }
 
   /**
-   * Returns an objection to a read, if the node lacks an entry that was committed before the read began at `sinceNs`. Otherwise returns an empty
-   * text.
+   * Returns an objection to a read if the node lacks an entry that was committed before `sinceNs`, the start of the read. Otherwise, returns an empty
+   * string.
    */
   unlessCurrent(node: NodeView, sinceNs: number): string {
-    // There is no objection if the node has started again since the read began, because it may have answered before that.
+    // Raise no objection if the node has restarted since the read began, because it may have responded before the restart.
     if ((this.startedNs.get(node.name) ?? 0) > sinceNs) return '';
     const missing = this.cited.found.find(
       ({ index }) => index > node.commit && (this.committedNs.get(index) ?? Number.POSITIVE_INFINITY) < sinceNs,

@@ -1,25 +1,25 @@
 import type { NodeId } from '../protocol/messages.ts';
 import { type Codec, list, record, text, u53 } from './values.ts';
 
-/** One start of a node. `count` numbers the node's starts from 1, and `id` is random. */
+/** Identifies one start of a node. `count` is the one-based start number, and `id` is random. */
 export interface NodeStart {
   readonly count: number;
   readonly id: number;
 }
 
-/** The record that a node stores about another node after a connection between them. */
+/** The record that a node stores about a peer once they have connected. */
 export interface MetNode {
-  /** The random id of the other node's directory. */
+  /** The random ID of the peer's directory. */
   readonly directoryId: number;
-  /** The last start of the other node that was connected to this node; null if unknown. */
+  /** The peer's most recent start during which it connected to this node, or null if unknown. */
   readonly start: NodeStart | null;
 }
 
-/** The record that a node stores about its cluster, in its directory. */
+/** The cluster record that a node stores in its directory. */
 export interface KnownCluster {
-  /** The random id of the cluster's log. Null while this node has committed nothing. */
+  /** The random ID of the cluster's log. Null until this node has committed an entry. */
   readonly logId: number | null;
-  /** Each member that this node has ever met. */
+  /** Every member that this node has ever been connected to. */
   readonly met: ReadonlyMap<NodeId, MetNode>;
 }
 
@@ -42,7 +42,7 @@ function byNode<T>(codec: Codec<T>): Codec<ReadonlyMap<NodeId, T>> {
   };
 }
 
-/** Makes the records of nodes whose directory ids are known, but not their starts. */
+/** Creates records for nodes whose directory IDs are known but whose starts are not. */
 export function withoutStarts(directories: Iterable<readonly [NodeId, number]>): ReadonlyMap<NodeId, MetNode> {
   return new Map(Array.from(directories, ([id, directoryId]) => [id, { directoryId, start: null }]));
 }

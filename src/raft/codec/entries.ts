@@ -1,7 +1,7 @@
 import type { Configuration, Entry, SessionRecord, SnapshotMeta, Stamp } from '../protocol/messages.ts';
 import { type Codec, list, oneOf, optional, payload, record, text, u53, word } from './values.ts';
 
-/** The codec for the stamp of a message, or for null if the message has none. It is the same in files and in messages between peers. */
+/** The codec for a message's optional stamp. The encoding is the same on disk and on the wire. */
 export const stamp = optional(
   record<Stamp>((take) => ({ session: take(u53), sequence: take(u53), acknowledged: take(u53) })),
 );

@@ -3,7 +3,7 @@ import { entries, snapshotMeta } from './entries.ts';
 import { answers, asked } from './requests.ts';
 import { flag, oneOf, orNull, payload, u53 } from './values.ts';
 
-// The codec for a log index that may be null. It writes null as 0, because log indices begin at 1.
+// The codec for a nullable log index. Null is encoded as 0, because log indices start at 1.
 const readIndex = orNull(u53, 0);
 
 /** Messages between peers. The order of kinds and fields is part of the format. */

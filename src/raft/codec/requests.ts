@@ -4,7 +4,7 @@ import { type Codec, flag, list, oneOf, payload, record, text, u53, word } from 
 
 /** The codec for a client request that a follower forwards to its leader. */
 const request = oneOf<Request, 'type'>('type', {
-  // The field `ofTerm` is not encoded, because a follower never forwards a request that has it.
+  // `ofTerm` is not encoded, because a follower never forwards a request that sets it.
   broadcast: (take) => ({ type: 'broadcast', stamp: take(stamp), payload: take(payload) }),
   'open-session': () => ({ type: 'open-session' }),
   'transfer-leadership': (take) => ({ type: 'transfer-leadership', to: take(text) }),

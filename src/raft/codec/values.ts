@@ -1,9 +1,9 @@
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { ChaosError } from '../../base/errors.ts';
 
-/** Writes and reads values of a type. `read` throws `malformed` for invalid bytes. */
+/** Encodes and decodes values of type `T`. `read` throws `malformed` on invalid input. */
 export interface Codec<T> {
-  /** The length of the shortest encoded value. */
+  /** The minimum size of an encoded value, in bytes. */
   readonly leastBytes: number;
   write(writer: ByteWriter, value: T): void;
   read(reader: ByteReader): T;
@@ -37,7 +37,7 @@ export const flag: Codec<boolean> = {
   },
 };
 
-/** Makes a codec that writes null as the value `none`. No other value may be encoded as `none`. */
+/** Creates a codec that encodes null as the sentinel `none`. No other value may encode to `none`. */
 export function orNull<T>(codec: Codec<T>, none: T): Codec<T | null> {
   return {
     ...codec,
@@ -49,12 +49,12 @@ export function orNull<T>(codec: Codec<T>, none: T): Codec<T | null> {
   };
 }
 
-/** A codec that writes nothing and always reads `value`. It stands for a field that does not exist in some version of a format. */
+/** A codec that writes nothing and always reads `value`. Used for a field that is absent from some version of a format. */
 export function constant<T>(value: T): Codec<T> {
   return { leastBytes: 0, write: () => {}, read: () => value };
 }
 
-/** A codec for a value or null. It writes a flag first, which is 0 for null. */
+/** A codec for a nullable value. The value is preceded by a flag, which is 0 for null. */
 export function optional<T>(codec: Codec<T>): Codec<T | null> {
   return {
     leastBytes: 1,
@@ -91,7 +91,7 @@ export function list<T>(item: Codec<T>): Codec<readonly T[]> {
     },
     read: (reader) => {
       const count = reader.u32();
-      // The count is checked first, because a false one could make this program allocate too much memory.
+      // Validate the count first, because a bogus count could cause an excessive allocation.
       if (count * item.leastBytes > reader.remaining) {
         throw new ChaosError('malformed', `${count} items in ${reader.remaining} bytes`);
       }
@@ -103,11 +103,11 @@ export function list<T>(item: Codec<T>): Codec<readonly T[]> {
 }
 
 /**
- * Makes a record, and calls `take` for each field that is encoded. The order of these calls is the order of the bytes. Other fields are
- * constants.
+ * Builds a record, calling `take` for each encoded field. The order of the calls determines the order of the fields in the encoding. All other fields
+ * are constants.
  *
- * Records are written as literals, because V8 gives those the same hidden class as the literals of the protocol. Otherwise the protocol's
- * functions would be compiled for both kinds of objects, and be slower for each.
+ * Records are built as object literals so that V8 gives them the same hidden classes as the protocol's own literals. Otherwise the protocol's
+ * functions would become polymorphic and run slower for both kinds of object.
  */
 export type Build<T> = (take: <V>(codec: Codec<V>) => V) => T;
 
@@ -126,7 +126,7 @@ export function record<T extends object>(build: Build<T>): Codec<T> {
   };
 }
 
-/** Encodes a union. The field `tag` names the kind, which is written as its index in `kinds`. */
+/** Encodes a tagged union. `tag` names the discriminant field, whose value is written as its index in `kinds`. */
 export function oneOf<T extends object, Tag extends keyof T>(
   tag: Tag,
   kinds: { readonly [Kind in T[Tag] & string]: Build<Extract<T, { readonly [Name in Tag]: Kind }>> },

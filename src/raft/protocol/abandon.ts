@@ -3,9 +3,9 @@ import type { NodeId } from './messages.ts';
 import type { PendingRead, PendingRequest } from './state.ts';
 import { answer, answerReadIndex, answerTogether, definite, indefinite, type StepContext } from './step-context.ts';
 
-/** Functions that return a node to the follower role, and answer the requests that this interrupts. */
+/** Functions that revert a node to follower and respond to any requests interrupted by the transition. */
 
-/** Becomes a follower in a higher term, which a message from `from` contained (section 5.1). */
+/** Becomes a follower after seeing a higher term in a message sent by `from` (section 5.1). */
 export function adoptTerm(context: StepContext, term: number, from: NodeId): void {
   assert(term > context.state.term, 'only a higher term is adopted');
   context.persistTermAndVote(term, null);
@@ -33,13 +33,13 @@ export function becomeFollower(context: StepContext, leader: NodeId | null): voi
       context.effect({ type: 'set-timer', timer: 'election' });
       break;
   }
-  // The partly received snapshot is kept, because its other pieces may still arrive.
+  // Keep a partially received snapshot, because its remaining chunks may still arrive.
   const receiving = role.name === 'follower' || role.name === 'pre-candidate' ? role.receiving : null;
   context.update({ role: { name: 'follower', leader, forwarded: [], receiving } });
 }
 
 /**
- * Ends the requests of uncommitted entries. The error is indefinite, because a deposed leader does not know whether these entries will be
+ * Fails the requests whose entries are uncommitted. The error is indefinite, because a deposed leader cannot know whether those entries will be
  * committed.
  */
 function abandonPending(context: StepContext, pending: readonly PendingRequest[]): void {
@@ -49,7 +49,7 @@ function abandonPending(context: StepContext, pending: readonly PendingRequest[]
   );
 }
 
-/** Ends the unconfirmed reads. The error is definite, because a read has no effect. */
+/** Fails the unconfirmed reads. The error is definite, because a read has no side effects. */
 function abandonReads(context: StepContext, reads: readonly PendingRead[]): void {
   for (const { origin, requestId } of reads) {
     if (origin !== context.state.config.id) answerReadIndex(context, origin, requestId, null);
@@ -57,13 +57,13 @@ function abandonReads(context: StepContext, reads: readonly PendingRead[]): void
   }
 }
 
-/** Ends forwarded requests. The error is indefinite, because a node that no longer follows a leader does not know what the leader did with them. */
+/** Fails the forwarded requests. The error is indefinite, because this node cannot know what its former leader did with them. */
 export function abandonForwarded(context: StepContext, forwarded: readonly number[]): void {
   const { id } = context.state.config;
   for (const requestId of forwarded) answer(context, { origin: id, requestId }, indefinite('leadership-lost'));
 }
 
-/** Ends a transfer of the leadership. `by` is the node that deposed this leader, or null if the leader gives up the transfer. */
+/** Ends a leadership transfer. `by` is the node that deposed this leader, or null if the leader is abandoning the transfer. */
 export function abandonTransfer(context: StepContext, by: NodeId | null): void {
   const { role, commitIndex, applied } = context.state;
   if (role.name !== 'leader' || role.transfer === null) return;
@@ -74,8 +74,8 @@ export function abandonTransfer(context: StepContext, by: NodeId | null): void {
 }
 
 /**
- * Ends a change of the membership with the error `why`. After `leadership-lost`, the next leader may still complete the change. After the
- * other errors, the voters stay as they are.
+ * Fails a membership change with the error `why`. After `leadership-lost`, the next leader may still complete the change. After any other error, the
+ * voters remain unchanged.
  */
 export function abandonChange(
   context: StepContext,

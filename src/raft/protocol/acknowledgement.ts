@@ -11,10 +11,10 @@ import { goOnSending } from './snapshots.ts';
 import type { State } from './state.ts';
 import { lastPossibleMatch, type StepContext } from './step-context.ts';
 
-/** An answer of a follower to its leader: section 5.3, and section 7 for snapshots. */
+/** A follower's response to its leader (section 5.3, or section 7 for snapshots). */
 type FollowerAnswer = MessageOf<'append-accepted' | 'append-rejected' | 'snapshot-taken'>;
 
-/** Handles an answer of a follower. Answers from earlier terms and from former members are ignored. */
+/** Handles a follower's response. Responses from earlier terms or former members are ignored. */
 export function onFollowerAnswer(context: StepContext, from: NodeId, answer: FollowerAnswer): void {
   const { state } = context;
   if (answer.kind === 'snapshot-taken' && state.role.name !== 'leader' && answer.term === state.term) {
@@ -35,12 +35,12 @@ function onAccepted(context: StepContext, from: NodeId, matchIndex: number): voi
   assert(matchIndex <= context.state.log.last, 'a follower matches at most the whole log of the leader');
   const progress = progressOf(context.state, from);
   const { mode } = progress;
-  // While a leader sends a snapshot, its heartbeats refer to index 0. The answers to them tell nothing about the follower's log.
+  // While a leader is sending a snapshot, its heartbeats refer to index 0, so the responses say nothing about the follower's log.
   if (mode.name === 'snapshot' && matchIndex < mode.snapshot.index) return;
   const match = Math.max(progress.match, matchIndex);
   const next = Math.max(progress.next, match + 1);
   let inflight = 0;
-  // The answer to a heartbeat does not raise `match`. It acknowledges no message in flight, so the number of these messages stays the same.
+  // A heartbeat response does not advance `match` or acknowledge an in-flight message, so it leaves the in-flight count unchanged.
   if (mode.name === 'replicate' && match < next - 1) inflight = mode.inflight - (match > progress.match ? 1 : 0);
   const replicate = { name: 'replicate', inflight: Math.max(0, inflight) } as const;
   setProgress(context, from, { match, next, mode: replicate });
@@ -51,7 +51,7 @@ function onAccepted(context: StepContext, from: NodeId, matchIndex: number): voi
   }
 }
 
-/** The follower's log does not match at `prevLogIndex`. The leader goes back to the last index where both logs may agree. */
+/** Handles a log mismatch at `prevLogIndex`. The leader backs up to the last index at which the two logs might agree. */
 function onRejected(context: StepContext, from: NodeId, answer: MessageOf<'append-rejected'>): void {
   const progress = progressOf(context.state, from);
   const { prevLogIndex, hintIndex, hintTerm } = answer;
@@ -74,7 +74,7 @@ function onSnapshotTaken(context: StepContext, from: NodeId, taken: MessageOf<'s
   if (goesOn && !taken.complete) sendPiece(context, from);
 }
 
-/** Adds one to `missedQuorumChecks` of each follower, the number of quorum checks since its last answer. The number stops at 2. */
+/** Increments each follower's `missedQuorumChecks`, the number of quorum checks since its last response. The count is capped at 2. */
 function countQuorumCheck(context: StepContext): void {
   const progress = context.leader.progress.map((known) =>
     changedProgress(known, { missedQuorumChecks: Math.min(2, known.missedQuorumChecks + 1) }),
@@ -83,11 +83,10 @@ function countQuorumCheck(context: StepContext): void {
 }
 
 /**
- * The quorum check, which a leader makes once per election time-out. If no quorum has answered since the last check, the
- * leader steps down, so that clients look for another one (dissertation, section 6.2). A transfer of the leadership that has
- * not succeeded by now has failed.
+ * Runs the leader's quorum check, once per election timeout. If a quorum has not responded since the last check, the leader steps down so that
+ * clients look for a new leader (dissertation, section 6.2). A leadership transfer that has not completed by now fails.
  *
- * Without the option `checkQuorum`, checks only run during a change of the membership, to notice members that never answer.
+ * If `checkQuorum` is disabled, the check runs only during a membership change, to detect unresponsive members.
  */
 export function onLeaderTimeout(context: StepContext): void {
   const { config } = context.state;

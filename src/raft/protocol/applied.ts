@@ -43,7 +43,7 @@ function applyStamped(applied: AppliedState, index: number, payload: Uint8Array,
   return done(after, index, before.position);
 }
 
-/** The position of the message with this stamp; null if it was not delivered, or if its session no longer remembers it. */
+/** Returns the position of the message with this stamp, or null if it was not delivered or its session no longer remembers it. */
 export function positionOf({ sessions }: AppliedState, { session, sequence }: Stamp): number | null {
   const delivered = sessions.find(({ id }) => id === session)?.delivered;
   return delivered?.find((message) => message.sequence === sequence)?.position ?? null;
@@ -57,8 +57,8 @@ function used(session: SessionRecord, lastUsed: number, stamp: Stamp, position: 
 }
 
 /**
- * The number of delivered messages that a session remembers. Earlier ones count as acknowledged. The number is small, because each snapshot
- * contains all sessions.
+ * The number of delivered messages that a session remembers. Older messages count as acknowledged. The limit is low because every snapshot contains
+ * all sessions.
  */
 export const rememberedMessages = 100;
 
@@ -82,7 +82,9 @@ function done(applied: AppliedState, index: number, position: number): AppliedEn
   return { applied, delivery: null, answer: { ok: true, index, position } };
 }
 
-/** The result of an entry whose message is not delivered. The error is not definite, because an earlier attempt may have delivered the message. */
+/**
+ * Returns the result for an entry whose message is not delivered. The error is indefinite, because an earlier attempt may have delivered the message.
+ */
 function refused(applied: AppliedState, code: 'session-expired' | 'already-acknowledged'): AppliedEntry {
   return { applied, delivery: null, answer: { ok: false, code, definite: false } };
 }

@@ -10,9 +10,9 @@ import type { State } from './state.ts';
 import { answerTogether, type StepContext, serveWaitingReads, termAt } from './step-context.ts';
 
 /**
- * Commits the entries that a majority has stored durably. This must include an entry of the leader's own term, because
- * entries of earlier terms are never committed by counting alone (section 5.4.2, figure 8). The leader itself counts only if
- * it is a voter, and only with its durable entries.
+ * Commits the entries that are durable on a majority. They must include an entry from the leader's own term, because entries from earlier terms are
+ * never committed just by counting replicas (section 5.4.2, figure 8). The leader counts toward the majority only if it is a voter, and only for
+ * entries that it has made durable.
  */
 export function advanceCommitIndex(context: StepContext): void {
   const { state } = context;
@@ -30,7 +30,7 @@ export function advanceCommitIndex(context: StepContext): void {
   leaveIfRemoved(context);
 }
 
-/** Subtracts the size of the entries that were committed since `before` from `uncommittedBytes`, the size of the leader's uncommitted entries. */
+/** Subtracts the size of the entries committed since `before` from the leader's `uncommittedBytes`. */
 function countUncommitted(context: StepContext, before: State): void {
   const { role, commitIndex, log } = context.state;
   if (role.name !== 'leader') return;
@@ -38,7 +38,7 @@ function countUncommitted(context: StepContext, before: State): void {
   context.updateLeader({ uncommittedBytes: role.uncommittedBytes - committed });
 }
 
-/** Raises the commit index and delivers the entries up to it. Returns the answer for each entry. */
+/** Advances the commit index and delivers the entries up to it. Returns the response for each entry. */
 export function commitTo(context: StepContext, index: number): Answer[] {
   const { log, commitIndex, config } = context.state;
   assert(index > commitIndex && index <= log.last, () => `commit index ${commitIndex} to ${index} of ${log.last}`);
@@ -57,7 +57,7 @@ export function commitTo(context: StepContext, index: number): Answer[] {
   return answers;
 }
 
-/** The configurations that may still be used: the last committed one, and all later ones in the log. */
+/** Returns the configurations that may still be used: the last committed one and all later ones in the log. */
 function stillCounting({ configurations }: State, commitIndex: number): State['configurations'] {
   const committed = configurations.findLastIndex(({ index }) => index <= commitIndex);
   return committed <= 0 ? configurations : configurations.slice(committed);

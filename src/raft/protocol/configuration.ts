@@ -2,8 +2,8 @@ import type { Configuration, Member, NodeId, Standing } from './messages.ts';
 import type { State } from './state.ts';
 
 /**
- * Configurations and their majorities. During a change by joint consensus, elections and commitment need a majority of the
- * old voters and a majority of the new ones (section 6).
+ * Configurations and their quorums. During joint consensus, elections and commits require separate majorities of the old and the new voters (section
+ * 6).
  */
 
 /** The last configuration in the log, committed or not. */
@@ -11,14 +11,14 @@ export function latestConfiguration(state: State): Configuration {
   return state.configurations.at(-1)?.configuration ?? [];
 }
 
-/** Whether the latest configuration is committed, so that no other leader can replace it. */
+/** Whether the latest configuration is committed, meaning that no other leader can overwrite it. */
 export function configurationCommitted(state: State): boolean {
   return state.configurations.length === 1;
 }
 
 /**
- * Members of earlier configurations that the latest one removes. While the latest one is not committed, this node still
- * communicates with them: one of them may be the leader that commits it, or its vote may be needed.
+ * Returns the members that the latest configuration removes. This node keeps communicating with them until that configuration is committed, because
+ * one of them may be the leader that commits it, or its vote may be needed.
  */
 export function leavingMembers({ configurations }: State): Configuration {
   const latest = configurations.at(-1)?.configuration ?? [];
@@ -37,7 +37,7 @@ export function peersOf(state: State): NodeId[] {
     .filter((id) => id !== state.config.id);
 }
 
-/** All voters, during a joint configuration the old and the new ones. */
+/** Returns all voters. In a joint configuration, this includes both old and new voters. */
 export function votersOf(configuration: Configuration): NodeId[] {
   return configuration.filter(({ standing }) => standing !== 'learner').map(({ id }) => id);
 }
@@ -55,8 +55,8 @@ export function hasQuorum(configuration: Configuration, agrees: (id: NodeId) => 
 }
 
 /**
- * The highest number that a majority of the voters has reached; 0 if nobody votes. In a joint configuration, this takes a majority of the
- * old voters and one of the new voters.
+ * Returns the highest value that a majority of the voters has reached, or 0 if there are no voters. A joint configuration requires separate
+ * majorities of the old and the new voters.
  */
 export function heldByQuorum(configuration: Configuration, numberOf: (id: NodeId) => number): number {
   const byNewVoters = heldByMajority(configuration, ['voter', 'incoming'], numberOf);
@@ -65,13 +65,17 @@ export function heldByQuorum(configuration: Configuration, numberOf: (id: NodeId
 }
 
 /** The highest number that a majority of the members with these standings has reached; 0 if there are no such members. */
-function heldByMajority(members: Configuration, standings: readonly Standing[], numberOf: (id: NodeId) => number): number {
+function heldByMajority(
+  members: Configuration,
+  standings: readonly Standing[],
+  numberOf: (id: NodeId) => number,
+): number {
   const numbers: number[] = [];
   for (const { id, standing } of members) if (standings.includes(standing)) numbers.push(numberOf(id));
   return numbers.sort((a, b) => b - a)[numbers.length >> 1] ?? 0;
 }
 
-/** The joint configuration between the current and the future one. If the voters do not change, it is the future one. */
+/** Returns the joint configuration for moving from `current` to `target`. If the voters do not change, this is simply the target configuration. */
 export function jointConfiguration(current: Configuration, target: Configuration): Configuration {
   const members: Member[] = [];
   for (const member of target) {
@@ -101,7 +105,7 @@ export function settledConfiguration(joint: Configuration): Configuration {
   });
 }
 
-/** The current configuration with future members as learners, so that they receive the log, and with the new addresses. */
+/** Returns the current configuration with updated addresses and with future members added as learners, so that they receive the log. */
 export function withLearners(current: Configuration, target: Configuration): Configuration {
   const known = current.map((member) => {
     const wanted = target.find(({ id }) => id === member.id);
@@ -123,7 +127,7 @@ export function sameConfiguration(a: Configuration, b: Configuration): boolean {
   );
 }
 
-/** Whether this is a valid target of a change: unique names, no joint standings, and at least one voter. */
+/** Whether this configuration is a valid target for a membership change. It must have unique names, no joint standings, and at least one voter. */
 export function isSettled(configuration: Configuration): boolean {
   const ids = new Set(configuration.map(({ id }) => id));
   return (

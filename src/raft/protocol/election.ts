@@ -6,9 +6,11 @@ import { Sequence } from './sequence.ts';
 import type { State } from './state.ts';
 import { type StepContext, termAt } from './step-context.ts';
 
-/** Leader election: section 5.2, the election restriction of section 5.4.1, and prevotes (dissertation, section 9.6). */
+/** Leader election (section 5.2), the election restriction (section 5.4.1), and prevotes (dissertation, section 9.6). */
 
-/** Handles an election time-out: no leader has sent a message for that time. Starts an election if this node may become a candidate. */
+/**
+ * Handles an election timeout, which fires when no leader has been heard from in time. Starts an election if this node is eligible to be a candidate.
+ */
 export function onElectionTimeout(context: StepContext): void {
   context.update({ heardMs: null });
   if (!mayStand(context.state)) {
@@ -22,8 +24,8 @@ export function onElectionTimeout(context: StepContext): void {
 }
 
 /**
- * Whether this node may become a candidate. Until the latest configuration is committed, a voter of an earlier one may, too, because its
- * vote may be needed to commit the latest one (dissertation, section 4.2.2).
+ * Whether this node is eligible to be a candidate. Voters in an earlier configuration stay eligible until the latest configuration is committed,
+ * because their votes may be needed to commit it (dissertation, section 4.2.2).
  */
 function mayStand({ configurations, config }: State): boolean {
   return configurations.some(({ configuration }) => isVoter(configuration, config.id));
@@ -41,7 +43,7 @@ function becomePreCandidate(context: StepContext): void {
   countPreVote(context, config.id);
 }
 
-/** Answers whether this node would vote for the sender. That is no promise, and nothing is stored. */
+/** Responds with whether this node would vote for the sender. The response is not binding, and nothing is persisted. */
 export function onRequestPreVote(context: StepContext, from: NodeId, request: MessageOf<'request-prevote'>): void {
   const { state } = context;
   const granted = request.term > state.term && !hearsFromLeader(context) && upToDate(state, request);
@@ -61,7 +63,10 @@ function countPreVote(context: StepContext, voter: NodeId): void {
   if (elects(context.state, votes)) becomeCandidate(context, false);
 }
 
-/** Starts an election in the next term. `transfer` tells whether the leader asked for it. If so, other nodes vote although they hear the leader. */
+/**
+ * Starts an election in the next term. `transfer` is true if the leader requested the election, in which case other nodes vote even if they are still
+ * hearing from the leader.
+ */
 export function becomeCandidate(context: StepContext, transfer: boolean): void {
   const { role, term, config } = context.state;
   if (role.name === 'follower') abandonForwarded(context, role.forwarded);
@@ -73,7 +78,7 @@ export function becomeCandidate(context: StepContext, transfer: boolean): void {
   }
 }
 
-/** A node gives one vote per term, to the first candidate whose log is at least as up-to-date as its own. */
+/** A node grants one vote per term, to the first candidate whose log is at least as up-to-date as its own. */
 export function onRequestVote(context: StepContext, from: NodeId, request: MessageOf<'request-vote'>): void {
   const { state } = context;
   const free = state.votedFor === null || state.votedFor === from;
@@ -84,9 +89,8 @@ export function onRequestVote(context: StepContext, from: NodeId, request: Messa
 }
 
 /**
- * Whether this node leads, or has heard from a leader within the shortest election time-out. It then ignores candidates, so
- * that partitioned or removed nodes cannot disrupt the cluster (section 6), and the leader's lease holds (dissertation,
- * section 6.4.1).
+ * Whether this node is the leader or has heard from one within the minimum election timeout. If so, it ignores candidates. This keeps partitioned or
+ * removed nodes from disrupting the cluster (section 6) and protects the leader's lease (dissertation, section 6.4.1).
  */
 export function hearsFromLeader({ state, nowMs }: StepContext): boolean {
   const { config, heardMs, role } = state;
@@ -117,7 +121,7 @@ export function onVote(context: StepContext, from: NodeId, vote: MessageOf<'vote
   if (vote.granted && vote.term === context.state.term) countVote(context, from);
 }
 
-/** A candidate's own vote counts once it is durable. Otherwise it could vote for another node after a crash, in the same term. */
+/** Counts a candidate's vote for itself once that vote is durable. Otherwise, after a crash, it could vote for another node in the same term. */
 export function countOwnVoteWhenDurable(context: StepContext): void {
   const { role, durableWrite, config } = context.state;
   if (role.name === 'candidate' && durableWrite >= role.ownVoteWrite) countVote(context, config.id);
@@ -131,10 +135,7 @@ function countVote(context: StepContext, voter: NodeId): void {
   if (elects(context.state, votes)) becomeLeader(context);
 }
 
-/**
- * Becomes the leader, and appends a no-op entry. When this entry is committed, the entries of earlier terms are committed, too (sections
- * 5.4.2 and 8).
- */
+/** Becomes the leader and appends a no-op entry. Committing that entry also commits all entries from earlier terms (sections 5.4.2 and 8). */
 function becomeLeader(context: StepContext): void {
   const { state } = context;
   const uncommitted = state.log.slice(state.commitIndex + 1, state.log.last);

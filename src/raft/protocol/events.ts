@@ -3,34 +3,34 @@ import type { LogStart, State } from './state.ts';
 
 export type TimerName = 'election' | 'heartbeat';
 
-/** An input of the protocol. `nowMs` is monotonic time. */
+/** An input to the protocol. `nowMs` is monotonic time. */
 export type Event =
   | { readonly type: 'receive'; readonly from: NodeId; readonly message: Message; readonly nowMs: number }
   | { readonly type: 'timeout'; readonly timer: TimerName; readonly nowMs: number }
-  /** Requests from clients of this node, in one turn of the event loop. */
+  /** The requests that this node's clients made during one event loop turn. */
   | { readonly type: 'request'; readonly asked: readonly ClientRequest[] }
-  /** A client of this node wants to make a linearizable read. */
+  /** One of this node's clients requests a linearizable read. */
   | { readonly type: 'read'; readonly requestId: number; readonly nowMs: number }
-  /** The clients of these requests no longer wait for answers. The requests may still take effect. */
+  /** The clients have stopped waiting for these requests, which may still take effect. */
   | { readonly type: 'give-up'; readonly requestIds: readonly number[] }
-  /** The transport has dropped these forwarded requests, so they never reach the leader. */
+  /** The transport dropped these forwarded requests, so they will never reach the leader. */
   | { readonly type: 'unsent'; readonly requestIds: readonly number[] }
   /** All writes up to and including `write` are durable. */
   | { readonly type: 'persisted'; readonly write: number }
-  /** This snapshot is durable. Its origin is this node's application or the leader. */
+  /** This snapshot is now durable. It came from either the local application or the leader. */
   | { readonly type: 'snapshot-stored'; readonly snapshot: SnapshotMeta; readonly origin: 'here' | 'leader' }
-  /** The snapshot that was being sent to the node `to` was deleted on this node. */
+  /** The snapshot that was being sent to node `to` has been deleted locally. */
   | { readonly type: 'snapshot-gone'; readonly to: NodeId };
 
-/** A change of the durable state. It is applied in the order of the fields. */
+/** An update to the durable state. Its fields are applied in the order in which they are declared. */
 export interface Write {
-  /** The number of this write. Writes are numbered from 1 since the node's start. */
+  /** This write's sequence number. Numbering restarts at 1 each time the node starts. */
   readonly write: number;
   readonly term: number;
   readonly votedFor: NodeId | null;
-  /** If not null, the log is emptied and continues after this entry, which a stored snapshot contains. */
+  /** If not null, the log is cleared and restarts after this entry, which is covered by a stored snapshot. */
   readonly restartAfter: LogStart | null;
-  /** If not null, the entries from this index on are deleted. */
+  /** If not null, the entries at and after this index are deleted. */
   readonly truncateFrom: number | null;
   readonly entries: readonly Entry[];
 }
@@ -42,8 +42,8 @@ export interface Delivery {
 }
 
 /**
- * An instruction of the protocol to the driver, which follows all instructions in order. If `afterWrite` is given, the driver first waits
- * until the writes up to that number are durable.
+ * An instruction from the protocol to the driver, which executes them in order. If `afterWrite` is set, the driver first waits until all writes up to
+ * that sequence number are durable.
  */
 export type Effect =
   | { readonly type: 'persist'; readonly write: Write }
@@ -53,7 +53,7 @@ export type Effect =
   | { readonly type: 'deliver'; readonly deliveries: readonly Delivery[] }
   /** Restore the application's state from this stored snapshot. */
   | { readonly type: 'restore'; readonly snapshot: SnapshotMeta }
-  /** Send a piece of the stored snapshot, from `offset` on, in a message `install-snapshot`. */
+  /** Send the chunk of the stored snapshot that starts at `offset` in an `install-snapshot` message. */
   | {
       readonly type: 'send-snapshot';
       readonly to: NodeId;
@@ -62,7 +62,7 @@ export type Effect =
       readonly offset: number;
       readonly round: number;
     }
-  /** Store a piece of a snapshot. Offset 0 starts a new one. After the last piece, the driver reports `snapshot-stored`. */
+  /** Store a snapshot chunk. Offset 0 starts a new snapshot. After the last chunk, the driver reports `snapshot-stored`. */
   | {
       readonly type: 'store-snapshot';
       readonly snapshot: SnapshotMeta;
@@ -72,7 +72,7 @@ export type Effect =
     }
   /** The latest configuration has changed: connect to its members. */
   | { readonly type: 'configure'; readonly index: number; readonly configuration: Configuration }
-  /** Restart the timer. The driver chooses a random election time-out (section 5.2), and a longer one after failed elections. */
+  /** Restart the timer. The driver randomizes the election timeout (section 5.2) and lengthens it after failed elections. */
   | { readonly type: 'set-timer'; readonly timer: TimerName }
   | { readonly type: 'cancel-timer'; readonly timer: TimerName };
 
@@ -81,5 +81,5 @@ export interface Transition {
   readonly effects: readonly Effect[];
 }
 
-/** The protocol as a pure function: it returns a new state, and does not change the old one. */
+/** The protocol as a pure function. It returns a new state without modifying the old one. */
 export type Step = (state: State, event: Event) => Transition;

@@ -5,7 +5,7 @@ import type { MessageOf, NodeId } from './messages.ts';
 import type { State } from './state.ts';
 import { lastPossibleMatch, type StepContext, termAt } from './step-context.ts';
 
-/** Handles entries or a heartbeat from the leader: section 5.3 and the receiver rules of AppendEntries in figure 2. */
+/** Handles entries or a heartbeat from the leader (section 5.3 and the AppendEntries receiver rules in figure 2). */
 export function onAppendEntries(context: StepContext, from: NodeId, append: MessageOf<'append-entries'>): void {
   if (append.term < context.state.term) {
     reject(context, from, append, append.prevLogIndex);
@@ -21,7 +21,7 @@ export function onAppendEntries(context: StepContext, from: NodeId, append: Mess
   storeEntries(context, append);
   const matchIndex = append.prevLogIndex + append.entries.length;
   accept(context, from, append, matchIndex);
-  // Entries after matchIndex may differ from the leader's, so they are not committed yet.
+  // Entries after matchIndex may differ from the leader's, so do not commit them yet.
   const commitIndex = Math.min(append.leaderCommit, matchIndex);
   if (commitIndex > context.state.commitIndex) commitTo(context, commitIndex);
 }
@@ -38,7 +38,7 @@ export function onCommit(context: StepContext, from: NodeId, { term, commitIndex
   if (commitIndex > context.state.commitIndex) commitTo(context, commitIndex);
 }
 
-/** Becomes a follower of the leader, and restarts the election time-out. Called for each message from the leader of this node's term. */
+/** Follows the leader and resets the election timer. Called for every message from the current term's leader. */
 export function followLeader(context: StepContext, from: NodeId): void {
   const { role, term } = context.state;
   assert(role.name !== 'leader', () => `election safety: ${from} leads term ${term} too`);
@@ -47,7 +47,7 @@ export function followLeader(context: StepContext, from: NodeId): void {
   context.effect({ type: 'set-timer', timer: 'election' });
 }
 
-/** Whether this log has the entry before the new ones. Entries that a snapshot replaced are committed, so they always agree. */
+/** Whether this log contains the entry that precedes the new entries. Compacted entries are committed, so they always match. */
 function agreesAt(state: State, prevLogIndex: number, prevLogTerm: number): boolean {
   if (prevLogIndex > state.log.last) return false;
   if (prevLogIndex < state.logStart.index) return true;
@@ -59,7 +59,7 @@ function agreesAt(state: State, prevLogIndex: number, prevLogTerm: number): bool
   return agrees;
 }
 
-/** Appends the missing entries. Truncates only at a conflict, because a delayed message must not remove later entries. */
+/** Appends the missing entries. Truncates only on a conflict, because a delayed message must not remove later entries. */
 function storeEntries(context: StepContext, { prevLogIndex, entries }: MessageOf<'append-entries'>): void {
   const { log, logStart } = context.state;
   let known = Math.min(entries.length, Math.max(0, logStart.index - prevLogIndex));
@@ -73,8 +73,8 @@ function storeEntries(context: StepContext, { prevLogIndex, entries }: MessageOf
 }
 
 /**
- * Acknowledges entries once they are durable. A heartbeat is answered at once if the term is durable, with the last entry that is durable already.
- * If heartbeats had to wait for entries, a leader would step down because the disks of its followers are slow.
+ * Acknowledges entries once they are durable. If the term is already durable, a heartbeat is acknowledged immediately, up to the last durable entry.
+ * If heartbeats had to wait for entries to be written, slow follower disks would make the leader step down.
  */
 function accept(context: StepContext, to: NodeId, { entries, round }: MessageOf<'append-entries'>, matchIndex: number) {
   const { term, termWrite, durableWrite, durableIndex } = context.state;

@@ -3,18 +3,18 @@ import type { Effect } from './events.ts';
 
 export type HeldEffect = Extract<Effect, { readonly afterWrite: number }>;
 
-/** Performs each effect at once, or when the write that it waits for is durable. The driver and the model checker share it. */
+/** Performs each effect immediately, or holds it until the write it depends on is durable. Used by both the driver and the model checker. */
 export class HeldEffects {
   readonly #perform: (effect: Effect) => void;
   readonly #held: HeldEffect[];
 
-  /** `held` are the effects that already wait for a write. */
+  /** `held` lists the effects that are already waiting for a write. */
   constructor(perform: (effect: Effect) => void, held: readonly HeldEffect[] = []) {
     this.#perform = perform;
     this.#held = [...held];
   }
 
-  /** The waiting effects, in the order of their writes. */
+  /** The held effects, in write order. */
   get held(): readonly HeldEffect[] {
     return this.#held;
   }
@@ -32,8 +32,8 @@ export class HeldEffects {
   }
 
   /**
-   * Performs the effects that waited for the writes up to this one, which are durable now. Call this before the protocol gets the event
-   * `persisted`.
+   * Performs the effects that were waiting for writes up to and including `write`, which are now durable. Call this before passing the `persisted`
+   * event to the protocol.
    */
   durable(write: number): void {
     for (let next = this.#held[0]; next !== undefined && next.afterWrite <= write; next = this.#held[0]) {

@@ -19,9 +19,9 @@ import type { MembershipChange, Requester, State } from './state.ts';
 import { answer, definite, type StepContext } from './step-context.ts';
 
 /**
- * Starts a change of the membership by joint consensus (section 6):
- * 1. New voters are added as learners, and receive the log (dissertation, section 4.2.1).
- * 2. Decisions need a majority of the old voters and one of the new voters.
+ * Starts a membership change using joint consensus (section 6):
+ * 1. New voters are added as learners and catch up on the log (dissertation, section 4.2.1).
+ * 2. In the joint configuration, decisions require separate majorities of the old and the new voters.
  * 3. Once that configuration is committed, the new voters decide alone.
  */
 export function startChange(context: StepContext, requester: Requester, members: Configuration): void {
@@ -32,8 +32,8 @@ export function startChange(context: StepContext, requester: Requester, members:
     answer(context, requester, definite('bad-membership'));
     return;
   }
-  // A leader refuses a change until an entry of its own term is committed. Before that, it may not know of another change (dissertation, section
-  // 4.1).
+  // A leader rejects changes until it has committed an entry from its own term. Until then, there may be another change that it does not know about
+  // (dissertation, section 4.1).
   if (state.commitIndex < state.role.termStart) {
     answer(context, requester, definite('leader-too-new'));
     return;
@@ -67,14 +67,14 @@ export function startChange(context: StepContext, requester: Requester, members:
   goOnWithChange(context);
 }
 
-/** Enters the next stage of a change if it is due. Called after each commitment, and when a learner makes progress. */
+/** Advances a membership change to its next stage if it is ready. Called after each commit and whenever a learner makes progress. */
 export function goOnWithChange(context: StepContext): void {
   const { state } = context;
   const { role } = state;
   if (role.name !== 'leader' || !configurationCommitted(state)) return;
   const current = latestConfiguration(state);
   if (isJoint(current)) {
-    // The joint configuration contains the target of the change. So any leader can complete the change, even if another one has started it.
+    // The joint configuration encodes the target membership, so any leader can complete the change, even if a different leader started it.
     use(context, settledConfiguration(current));
     lastStage(context);
   } else if (role.change !== null && role.change.finalIndex === null && haveCaughtUp(context, role.change)) {
@@ -85,7 +85,7 @@ export function goOnWithChange(context: StepContext): void {
   answerChange(context);
 }
 
-/** Notes that the change will be complete once the latest configuration is committed. */
+/** Records that the change will be complete once the latest configuration is committed. */
 function lastStage(context: StepContext): void {
   const { role, configurations } = context.state;
   if (role.name !== 'leader' || role.change === null) return;
@@ -104,10 +104,9 @@ function answerChange(context: StepContext): void {
 }
 
 /**
- * Whether the new voters have nearly the whole log: one more message is enough. Under a steady load they may never get so
- * close. Then they catch up in ten rounds, each up to the index where the log ended when the round began. If the last round
- * takes longer than about an election time-out, the new voters are too slow, and the change is given up (dissertation,
- * section 4.2.1).
+ * Whether the new voters have caught up to within one message of the end of the log. Under steady load they may never get that close, so they instead
+ * catch up in ten rounds. Each round replicates the entries that were in the log when it began. If the last round takes longer than about one
+ * election timeout, the new voters are too slow and the change is aborted (dissertation, section 4.2.1).
  */
 function haveCaughtUp(context: StepContext, change: MembershipChange): boolean {
   const { state } = context;
@@ -128,7 +127,7 @@ function haveCaughtUp(context: StepContext, change: MembershipChange): boolean {
 
 const enoughRounds = 10;
 
-/** The new voters that lack more entries than one message can contain, or that have not confirmed a single entry. */
+/** Returns the new voters that are more than one message's worth of entries behind, or that have not acknowledged any entries. */
 function lagging(state: State, change: MembershipChange): NodeId[] {
   const current = latestConfiguration(state);
   return votersOf(change.target).filter((id) => {
@@ -138,7 +137,7 @@ function lagging(state: State, change: MembershipChange): NodeId[] {
   });
 }
 
-/** Gives up a change if its new voters do not answer, because it would block all other changes. Called at each quorum check. */
+/** Aborts a membership change whose new voters are unresponsive, because it would otherwise block all other changes. Called on each quorum check. */
 export function giveUpSilentChange(context: StepContext): void {
   const { state } = context;
   const { role } = state;
@@ -146,16 +145,13 @@ export function giveUpSilentChange(context: StepContext): void {
   if (isJoint(latestConfiguration(state))) return;
   const isSilent = lagging(state, role.change).some((id) => progressOf(state, id).missedQuorumChecks > 0);
   const silentChecks = isSilent ? role.change.silentChecks + 1 : 0;
-  // The count stops at 2, which means two or more checks.
+  // The count is capped at 2, which means two or more checks.
   const roundChecks = Math.min(2, role.change.roundChecks + 1);
   if (silentChecks > mostSilentChecks) abandonChange(context, 'not-caught-up');
   else context.updateLeader({ change: { ...role.change, silentChecks, roundChecks } });
 }
 
-/**
- * The number of successive quorum checks in which new voters may be silent before the change is given up. There is one check per election
- * time-out.
- */
+/** The number of consecutive quorum checks that new voters may miss before the change is aborted. There is one check per election timeout. */
 const mostSilentChecks = 10;
 
 /** A leader that is no longer a voter steps down once the change is committed (section 6). */

@@ -1,27 +1,29 @@
 /**
- * The protocol follows Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm (Extended Version)", 2014.
- * Comments cite it by section. Other citations are of Ongaro's dissertation, "Consensus: Bridging Theory and Practice", 2014.
+ * The protocol follows Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm (Extended Version)", 2014. Section and figure
+ * numbers in comments refer to that paper. Citations marked "dissertation" refer to Ongaro, "Consensus: Bridging Theory and Practice", 2014.
  */
 
-/** The type of the messages of one kind. */
+/** The message type for a given kind. */
 export type MessageOf<Kind extends Message['kind']> = Message & { readonly kind: Kind };
 
 export type Message =
-  /** A request for a prevote. `term` is the term of the election that the sender would start. Receivers do not adopt this term. */
+  /** A prevote request. `term` is the term in which the sender would start an election. Receivers do not adopt this term. */
   | {
       readonly kind: 'request-prevote';
       readonly term: number;
       readonly lastLogIndex: number;
       readonly lastLogTerm: number;
     }
-  /** `term` is that of the request if the vote is granted, and otherwise the term of the refusing node. */
+  /** `term` is the request's term if the prevote is granted, and the responder's own term otherwise. */
   | { readonly kind: 'prevote'; readonly term: number; readonly granted: boolean }
   | {
       readonly kind: 'request-vote';
       readonly term: number;
       readonly lastLogIndex: number;
       readonly lastLogTerm: number;
-      /** Whether the leader asked for this election. If so, nodes vote even if they still hear from the leader (dissertation, section 3.10). */
+      /**
+       * Whether the leader requested this election. If so, nodes vote even if they are still hearing from the leader (dissertation, section 3.10).
+       */
       readonly transfer: boolean;
     }
   | { readonly kind: 'vote'; readonly term: number; readonly granted: boolean }
@@ -32,16 +34,16 @@ export type Message =
       readonly prevLogTerm: number;
       readonly entries: readonly Entry[];
       readonly leaderCommit: number;
-      /** The number of the leader's last round of messages to all followers. The follower's answer contains the same number. */
+      /** The number of the leader's latest heartbeat round. The follower echoes it in its response. */
       readonly round: number;
     }
-  /** Entries up to `commitIndex` are committed. The receiver is known to have them, and does not answer. */
+  /** Entries up to `commitIndex` are committed. The receiver is known to have them and does not respond. */
   | { readonly kind: 'commit'; readonly term: number; readonly commitIndex: number }
-  /** The sender's log matches the leader's up to `matchIndex`, and is durable up to there. */
+  /** The sender's log is durable and matches the leader's up to `matchIndex`. */
   | { readonly kind: 'append-accepted'; readonly term: number; readonly matchIndex: number; readonly round: number }
   /**
-   * The sender's log has no matching entry at `prevLogIndex`. The logs agree at most up to `hintIndex`, where the sender has
-   * an entry of `hintTerm` (fast backtracking, section 5.3).
+   * The sender's log has no matching entry at `prevLogIndex`. The logs can match only up to `hintIndex`, where the sender's entry has term `hintTerm`
+   * (fast backtracking, section 5.3).
    */
   | {
       readonly kind: 'append-rejected';
@@ -51,7 +53,7 @@ export type Message =
       readonly hintTerm: number;
       readonly round: number;
     }
-  /** A piece of a snapshot (figure 13): the bytes from `offset` on. */
+  /** A snapshot chunk starting at byte `offset` (figure 13). */
   | {
       readonly kind: 'install-snapshot';
       readonly term: number;
@@ -61,7 +63,7 @@ export type Message =
       readonly last: boolean;
       readonly round: number;
     }
-  /** The sender has received this many bytes of the snapshot. Once it is installed, the sender sends `append-accepted`. */
+  /** Reports how many bytes of the snapshot the sender has received. An `append-accepted` message follows once the snapshot is installed. */
   | {
       readonly kind: 'snapshot-taken';
       readonly term: number;
@@ -72,25 +74,22 @@ export type Message =
     }
   /** Client requests that a follower forwards to the leader. */
   | { readonly kind: 'forward'; readonly term: number; readonly asked: readonly ClientRequest[] }
-  /** The leader's answers to forwarded requests. */
+  /** The leader's responses to forwarded requests. */
   | { readonly kind: 'forward-answers'; readonly term: number; readonly answers: readonly ClientResponse[] }
   /** A read that a follower forwards to the leader. */
   | { readonly kind: 'forward-read'; readonly term: number; readonly requestId: number }
-  /** The index that the follower must have applied before it serves the read; null if the sender is not the leader. */
+  /** The index that the follower must apply before serving the read, or null if the sender is not the leader. */
   | { readonly kind: 'read-index'; readonly term: number; readonly requestId: number; readonly index: number | null }
-  /** Start an election now, because the leader transfers its leadership (dissertation, section 3.10). */
+  /** Tells the receiver to start an election immediately as part of a leadership transfer (dissertation, section 3.10). */
   | { readonly kind: 'timeout-now'; readonly term: number };
 
-/** A request of a client to the leader. */
+/** A client request to the leader. */
 export type Request =
   | {
       readonly type: 'broadcast';
       readonly payload: Uint8Array;
       readonly stamp: Stamp | null;
-      /**
-       * The term of the leadership to which the message belongs, if it was broadcast by `whileLeading`. The message is refused unless this
-       * node leads in that term.
-       */
+      /** The leader's term, if the message was broadcast from `whileLeading`. The message is rejected unless this node is the leader in that term. */
       readonly ofTerm?: number;
     }
   | { readonly type: 'open-session' }
@@ -109,8 +108,8 @@ export interface ClientResponse {
 }
 
 /**
- * The result of a request. `index` is the index of its log entry, and `position` the position of its message. If a request has no entry or
- * no message, they are those of the last entry or message before it. A definite error means that the request has no effect, now or later.
+ * The result of a request. `index` is the index of its log entry, and `position` is the position of its message. If the request has no entry or no
+ * message, they refer to the most recent earlier one. A definite error means that the request did not and will never take effect.
  */
 export type Answer =
   | { readonly ok: true; readonly index: number; readonly position: number }
@@ -122,24 +121,24 @@ export type AnswerCode =
   | 'leadership-lost'
   /** Too many entries or messages are waiting. */
   | 'overloaded'
-  /** The leadership is being transferred. `transfer-failed`: such a transfer has failed. */
+  /** A leadership transfer is in progress (`transferring`) or has failed (`transfer-failed`). */
   | 'transferring'
   | 'transfer-failed'
   | 'not-a-voter'
   | 'change-in-progress'
-  /** The leader has not committed an entry of its term, so it may not know of another change. */
+  /** The leader has not yet committed an entry from its own term, so there may be another change that it does not know about. */
   | 'leader-too-new'
   /** Another change replaced this one while its new members were catching up. */
   | 'change-replaced'
   | 'bad-membership'
   | 'not-caught-up'
-  /** Other sessions have replaced this one, or it never existed. */
+  /** The session was evicted to make room for others, or it never existed. */
   | 'session-expired'
-  /** The client has acknowledged the answer to this message, so the session has forgotten it. */
+  /** The client has already acknowledged the response to this message, so the session has discarded it. */
   | 'already-acknowledged'
   | 'deposed';
 
-/** The name of a node, unique in its cluster. */
+/** A node's name, which is unique within its cluster. */
 export type NodeId = string;
 
 export interface Member {
@@ -153,11 +152,11 @@ export interface Member {
 export type Standing =
   | 'voter'
   | 'learner'
-  /** Only in a joint configuration (section 6): votes among the new voters, and is a voter afterwards. */
+  /** Joint configurations only (section 6): counts toward the new voters, and becomes a voter afterward. */
   | 'incoming'
-  /** Only in a joint configuration: votes among the old voters, and is removed afterwards. */
+  /** Joint configurations only: counts toward the old voters, and is removed afterward. */
   | 'outgoing'
-  /** Only in a joint configuration: votes among the old voters, and is a learner afterwards. */
+  /** Joint configurations only: counts toward the old voters, and becomes a learner afterward. */
   | 'demoted';
 
 /** All members, sorted by id. */
@@ -165,7 +164,7 @@ export type Configuration = readonly Member[];
 
 /** A log entry. A leader begins its term with a no-op (section 8). The index of a `session` entry is the session's id. */
 export type Entry =
-  /** The first log entry (index 1). It changes nothing, and contains a random id that distinguishes this log from the logs of other clusters. */
+  /** The first log entry (index 1). It has no effect, but carries a random ID that distinguishes this log from other clusters' logs. */
   | { readonly kind: 'beginning'; readonly term: number; readonly logId: number }
   | { readonly kind: 'noop'; readonly term: number }
   | { readonly kind: 'message'; readonly term: number; readonly payload: Uint8Array; readonly stamp: Stamp | null }
@@ -176,36 +175,33 @@ export function payloadBytesOf(entry: Entry): number {
   return entry.kind === 'message' ? entry.payload.length : 0;
 }
 
-/** The approximate memory that an entry uses, in bytes. */
+/** The approximate memory used by an entry, in bytes. */
 export function bytesOf(entry: Entry): number {
   return entryOverheadBytes + payloadBytesOf(entry);
 }
 
 const entryOverheadBytes = 64;
 
-/**
- * Identifies a message of a client's session, so that it is delivered only once even if the client sends it several times (dissertation, section
- * 6.3).
- */
+/** Identifies a message within a client session, so that it is delivered only once even if the client resends it (dissertation, section 6.3). */
 export interface Stamp {
   readonly session: number;
-  /** The number of the message in its session. The client counts from 1. */
+  /** The message's sequence number within its session, assigned by the client starting at 1. */
   readonly sequence: number;
-  /** The client knows the answers to the messages up to this number, so the session can forget them. */
+  /** The client has received the responses to all messages up to this sequence number, so the session can discard them. */
   readonly acknowledged: number;
 }
 
 /** The state of a client's session. It is the same on all nodes. */
 export interface SessionRecord {
   readonly id: number;
-  /** The index of the last entry that used the session. If there are too many sessions, the least recently used one ends. */
+  /** The index of the last entry that used the session. If there are too many sessions, the least recently used one is evicted. */
   readonly lastUsed: number;
   readonly acknowledged: number;
-  /** The position of each delivered message of the session after `acknowledged`. */
+  /** The positions of the session's delivered messages whose sequence numbers are above `acknowledged`. */
   readonly delivered: readonly { readonly sequence: number; readonly position: number }[];
 }
 
-/** Describes a snapshot, which replaces the log up to `index`. Storage keeps the application's state with it. */
+/** Metadata for a snapshot, which replaces the log up to `index`. It is stored alongside the application state. */
 export interface SnapshotMeta {
   readonly index: number;
   /** The term of the entry at `index`. */

@@ -2,13 +2,13 @@ import type { Message } from './messages.ts';
 import type { State } from './state.ts';
 
 /**
- * The maximum difference between a term or an index in a message and this node's own. A cluster needs nine years for that at
- * a million entries per second. Without the limit, one false message could bring a node to the largest safe integer, after
- * which it can never start an election or append an entry again.
+ * The maximum amount by which a term or index in a message may exceed this node's own. At a million entries per second, a cluster would take nine
+ * years to advance this far. Without the limit, a single bogus message could push a node to the largest safe integer, after which it could never
+ * start an election or append an entry again.
  */
 const maxLead = 0x1_0000_0000_0000;
 
-/** Whether the terms and indices in a message are possible in this node's cluster. */
+/** Whether a message's terms and indices are plausible for this node's cluster. */
 export function isPlausible({ term, log }: State, message: Message): boolean {
   if (message.term > term + maxLead) return false;
   const maxIndex = log.last + maxLead;
@@ -24,8 +24,7 @@ export function isPlausible({ term, log }: State, message: Message): boolean {
       return message.matchIndex <= maxIndex;
     case 'install-snapshot': {
       const { index, term: snapshotTerm, position } = message.snapshot;
-      // A former leader that continues to send its snapshot gives the message the term 0. So the snapshot's term is compared with this node's term,
-      // too.
+      // A former leader that is still sending its snapshot uses term 0 in its messages, so also compare the snapshot's term with this node's term.
       return index <= maxIndex && snapshotTerm <= Math.max(message.term, term) && position <= index;
     }
     default:

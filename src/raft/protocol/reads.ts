@@ -5,13 +5,12 @@ import type { PendingRead } from './state.ts';
 import { answer, answerReadIndex, definite, type StepContext, serveRead } from './step-context.ts';
 
 /**
- * Linearizable reads without a log entry (ReadIndex, dissertation, section 6.4):
- * 1. The leader notes its commit index.
- * 2. A round of messages to all followers confirms that it is still the leader. With a lease (section 6.4.1), this step is
- *    not needed.
- * 3. The node that the client asked serves the read once it has applied the log up to that index.
+ * Serves linearizable reads without appending a log entry (ReadIndex, dissertation, section 6.4):
+ * 1. The leader records its commit index.
+ * 2. A heartbeat round confirms that it is still the leader. This step is skipped if it holds a lease (section 6.4.1).
+ * 3. The node that the client contacted serves the read once it has applied the log up to that index.
  *
- * Reads that arrive during a round wait for the next round, which confirms all of them.
+ * Reads that arrive during a round wait for the next round, which confirms them all together.
  */
 export function onRead(context: StepContext, requestId: number): void {
   const { role, config, term } = context.state;
@@ -41,7 +40,7 @@ export function onReadIndex(context: StepContext, requestId: number, index: numb
 function registerRead(context: StepContext, origin: NodeId, requestId: number): void {
   const { role, commitIndex } = context.state;
   if (role.name !== 'leader') return;
-  // A new leader does not know which entries earlier leaders have committed until its own no-op is committed. So the read waits for that no-op.
+  // A new leader does not know which entries earlier leaders committed until its own no-op is committed, so the read must wait for that no-op.
   const index = Math.max(commitIndex, role.termStart);
   if (role.leaseUntilMs !== null && context.nowMs < role.leaseUntilMs && commitIndex >= role.termStart) {
     serve(context, origin, requestId, index);
@@ -57,10 +56,7 @@ function serve(context: StepContext, origin: NodeId, requestId: number, index: n
   else answerReadIndex(context, origin, requestId, index);
 }
 
-/**
- * Begins a round of messages to all followers if reads wait for it. Does nothing while a round is in progress, or before the leader's no-op is
- * committed.
- */
+/** Starts a heartbeat round if any reads are waiting for one. Does nothing while a round is in progress or before the leader's no-op is committed. */
 export function goOnWithReads(context: StepContext): void {
   const { role, commitIndex } = context.state;
   if (role.name !== 'leader' || role.reads.length === 0 || commitIndex < role.termStart) return;
@@ -71,7 +67,7 @@ export function goOnWithReads(context: StepContext): void {
   confirmReads(context);
 }
 
-/** Serves the waiting reads for which a quorum has confirmed that this node is still the leader. */
+/** Serves the pending reads for which a quorum has confirmed this node's leadership. */
 export function confirmReads(context: StepContext): void {
   const { state } = context;
   const { role, config } = state;
@@ -89,8 +85,8 @@ export function confirmReads(context: StepContext): void {
 }
 
 /**
- * The new end of the leader's lease, after a quorum has answered a round of messages; empty if the lease does not change. The nodes of that quorum
- * elect no other leader within an election time-out after the beginning of the round.
+ * Returns the new lease expiry after a quorum has acknowledged a heartbeat round, or an empty object if the lease is unchanged. The nodes in that
+ * quorum will not elect another leader for at least an election timeout after the round began.
  */
 function renewedLease({ state }: StepContext, confirmedRound: number): { leaseUntilMs?: number } {
   const { role, config } = state;

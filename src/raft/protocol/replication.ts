@@ -5,13 +5,13 @@ import type { Progress, State } from './state.ts';
 import { type StepContext, termAt } from './step-context.ts';
 
 /**
- * This file is the leader's side of log replication (section 5.3). The leader sends entries, or a snapshot if its log no longer has the entries that
- * the follower needs (section 7). acknowledgement.ts handles the answers, and follower.ts is the follower's side.
+ * The leader's side of log replication (section 5.3). The leader sends entries, or a snapshot if the entries that a follower needs have been
+ * compacted (section 7). See acknowledgement.ts for response handling and follower.ts for the follower's side.
  */
 
 /**
- * The leader's knowledge of all members at the beginning of its term. The leader assumes that followers lack only new entries. But it does not count
- * an entry as stored on a follower until the follower confirms that.
+ * Returns a new leader's initial progress for each member. The leader optimistically assumes that followers are up to date, but does not count an
+ * entry as replicated until the follower acknowledges it.
  */
 export function leaderProgress(state: State): Progress[] {
   return latestConfiguration(state).map(() => unknownProgress(state.log.last + 1));
@@ -31,7 +31,7 @@ function unknownProgress(next: number): Progress {
   };
 }
 
-/** Appends entries with the leader's present term to its log. A configuration among them takes effect at once (section 6). */
+/** Appends entries from the leader's current term to its log. Configuration entries take effect immediately (section 6). */
 export function appendAsLeader(context: StepContext, entries: readonly Entry[]): void {
   const before = latestConfiguration(context.state);
   const first = context.state.log.last + 1;
@@ -54,8 +54,8 @@ export function appendAsLeader(context: StepContext, entries: readonly Entry[]):
 }
 
 /**
- * Sends a heartbeat with the number of the current round to every follower. The answer of a follower contains the same number. Later heartbeats
- * contain the number again.
+ * Sends every follower a heartbeat tagged with the current round number. Followers echo the number in their responses, and later heartbeats repeat
+ * it.
  */
 export function sendRound(context: StepContext): void {
   for (const peer of peersOf(context.state)) sendHeartbeat(context, peer);
@@ -67,7 +67,7 @@ export function replicateToAll(context: StepContext): void {
   for (const peer of peersOf(context.state)) replicate(context, peer);
 }
 
-/** Sends new entries to a follower, until the limit of unanswered messages is reached. If there are no new entries, sends a new commit index. */
+/** Sends new entries to a follower, up to the limit on in-flight messages. If there are no new entries, sends any new commit index instead. */
 function replicate(context: StepContext, peer: NodeId): void {
   let { next, mode } = progressOf(context.state, peer);
   if (mode.name === 'snapshot') return;
@@ -87,7 +87,7 @@ function replicate(context: StepContext, peer: NodeId): void {
   if (mode.name === 'replicate' && mode.inflight === 0) sendCommitIndex(context, peer);
 }
 
-/** Sends the commit index to a follower, or a lower index if the follower is not known to have the log so far. The follower need not answer. */
+/** Sends the commit index to a follower, capped at the follower's match index. No response is needed. */
 function sendCommitIndex(context: StepContext, peer: NodeId): void {
   const { term, commitIndex } = context.state;
   const progress = progressOf(context.state, peer);
@@ -97,9 +97,7 @@ function sendCommitIndex(context: StepContext, peer: NodeId): void {
   setProgress(context, peer, { sentCommitIndex });
 }
 
-/**
- * Sends these entries to a follower. A message without entries only asks whether the follower's log agrees with the leader's log up to this place.
- */
+/** Sends these entries to a follower. An empty message only checks whether the follower's log matches the leader's up to this point. */
 function sendEntries(context: StepContext, peer: NodeId, entries: readonly Entry[]): void {
   const { state, leader } = context;
   const progress = progressOf(state, peer);
@@ -114,10 +112,10 @@ function sendEntries(context: StepContext, peer: NodeId, entries: readonly Entry
     round: leader.round,
   });
   const { mode } = progress;
-  // A follower commits no entry after the last one in this message, because later entries in its log may differ from the leader's.
+  // A follower does not commit beyond the last entry in this message, because its later entries may differ from the leader's.
   const sentCommitIndex = Math.min(state.commitIndex, prevLogIndex + entries.length);
   if (mode.name === 'replicate') {
-    // The next message begins after these entries. The leader does not wait for the answer, because the follower will probably accept them.
+    // Optimistically advance `next` past these entries without waiting for a response, because the follower will probably accept them.
     const next = progress.next + entries.length;
     const inflight = mode.inflight + lengthOf(state, entries);
     setProgress(context, peer, { next, mode: { name: 'replicate', inflight }, sentCommitIndex });
@@ -126,7 +124,7 @@ function sendEntries(context: StepContext, peer: NodeId, entries: readonly Entry
   }
 }
 
-/** The number of messages as which a message with these entries counts in `inflight`. It is higher than 1 if an entry is very long. */
+/** Returns how much a message with these entries adds to `inflight`. A message with an oversized entry counts as more than 1. */
 function lengthOf({ config }: State, entries: readonly Entry[]): number {
   const bytes = entries.reduce((sum, entry) => sum + payloadBytesOf(entry), 0);
   return entries.length === 0 ? 0 : Math.max(1, Math.ceil(bytes / config.maxBytesPerMessage));
@@ -147,8 +145,8 @@ function batchFrom(state: State, from: number): Entry[] {
 }
 
 /**
- * Sends heartbeats to all followers. If a follower has not answered since the previous heartbeat, earlier messages may be lost. The leader then
- * begins again after the last entry that the follower has confirmed.
+ * Sends heartbeats to all followers. If a follower has not responded since the previous heartbeat, earlier messages may have been lost, so the leader
+ * resumes after the last entry that the follower acknowledged.
  */
 export function onHeartbeatTimeout(context: StepContext): void {
   const { role, config } = context.state;
@@ -165,12 +163,15 @@ export function onHeartbeatTimeout(context: StepContext): void {
   }
 }
 
-/** Starts a new round of messages to all followers. An answer with its number proves that the follower has accepted this leader after this moment. */
+/**
+ * Starts a new heartbeat round. A response that carries the new round number proves that the follower still accepted this leader after the round
+ * began.
+ */
 export function beginRound(context: StepContext): void {
   context.updateLeader({ round: context.leader.round + 1, roundStartMs: context.nowMs });
 }
 
-/** Sends a heartbeat to a follower. It contains no entries, because the follower may be down. Entries follow after the answer. */
+/** Sends a heartbeat to a follower. It carries no entries, because the follower may be down. Entries are sent once the follower responds. */
 function sendHeartbeat(context: StepContext, peer: NodeId): void {
   const { state } = context;
   const { mode, next } = progressOf(state, peer);
@@ -184,7 +185,7 @@ function sendHeartbeat(context: StepContext, peer: NodeId): void {
   context.send(peer, { kind: 'append-entries', term, ...beginning, leaderCommit, round: context.leader.round });
 }
 
-/** Starts to send the newest snapshot to a follower, because the log no longer has the entries that the follower needs (section 7). */
+/** Starts sending the latest snapshot to a follower, because the entries it needs have been compacted (section 7). */
 function beginSnapshot(context: StepContext, peer: NodeId): void {
   const { state } = context;
   const snapshot = present(state.snapshot, 'entries that are not in the log are in a snapshot');
@@ -212,13 +213,13 @@ function resendSilentSnapshot(context: StepContext, peer: NodeId): void {
 }
 
 /**
- * The number of heartbeats after which a piece of a snapshot counts as lost if the follower has not answered. The number doubles after each loss, up
- * to 4 times, because the link may be slow.
+ * The number of heartbeats after which an unacknowledged snapshot chunk counts as lost. The link may just be slow, so the threshold doubles after
+ * each loss, for at most 4 doublings.
  */
 const lostAfterHeartbeats = 8;
 const mostDoublings = 4;
 
-/** Sends the newest snapshot to a follower, because the one that was being sent was deleted. */
+/** Switches a follower to the latest snapshot, because the one being sent has been deleted. */
 export function onSnapshotGone(context: StepContext, peer: NodeId): void {
   const { role } = context.state;
   if (role.name !== 'leader' || !isFollowed(context.state, peer)) return;
@@ -228,7 +229,7 @@ export function onSnapshotGone(context: StepContext, peer: NodeId): void {
   context.replicates = true;
 }
 
-/** Whether `peer` is another member, so that the leader has its `Progress`. */
+/** Whether `peer` is a member other than this node, meaning that the leader tracks its `Progress`. */
 export function isFollowed(state: State, peer: NodeId): boolean {
   return peer !== state.config.id && latestConfiguration(state).some(({ id }) => id === peer);
 }
@@ -245,7 +246,7 @@ export function setProgress(context: StepContext, peer: NodeId, change: Partial<
   context.updateLeader({ progress: progress.with(place, changedProgress(old, change)) });
 }
 
-/** A copy of `old` with the changed fields. Copying the fields by name is faster than a spread: see `StepContext.update`. */
+/** Returns a copy of `old` with `change` applied. Copying the fields by name is faster than a spread (see `StepContext.update`). */
 export function changedProgress(old: Progress, change: Partial<Progress>): Progress {
   const copy: Progress = {
     next: old.next,

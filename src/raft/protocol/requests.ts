@@ -6,7 +6,7 @@ import { appendAsLeader, isFollowed, progressOf } from './replication.ts';
 import type { PendingRequest, Requester, State } from './state.ts';
 import { answer, answerTogether, definite, type StepContext } from './step-context.ts';
 
-/** Handles requests of this node's clients. A follower forwards them to its leader. */
+/** Handles requests from this node's clients. A follower forwards them to its leader. */
 export function onRequests(context: StepContext, asked: readonly ClientRequest[]): void {
   const { role, config } = context.state;
   if (role.name === 'leader') {
@@ -24,18 +24,18 @@ export function onRequests(context: StepContext, asked: readonly ClientRequest[]
   }
 }
 
-/** Whether the request is a message that only the leader of a certain term may append (`whileLeading`). A later leader must refuse it. */
+/** Whether the request is a message that only a specific term's leader may append (see `whileLeading`). A later leader must reject it. */
 function isOfLeader({ request }: ClientRequest): boolean {
   return request.type === 'broadcast' && request.ofTerm !== undefined;
 }
 
-/** Handles forwarded requests. They are not forwarded twice: a node that does not lead refuses them. */
+/** Handles forwarded requests. Requests are never forwarded twice, so a node that is not the leader rejects them. */
 export function onForward(context: StepContext, origin: NodeId, asked: readonly ClientRequest[]): void {
   if (context.state.role.name === 'leader') lead(context, origin, asked);
   else refuse(context, origin, asked, 'not-leader');
 }
 
-/** Passes the leader's answers to the clients. Requests whose clients no longer wait are ignored. */
+/** Relays the leader's responses to the clients. Responses are ignored if the client has stopped waiting. */
 export function onForwardAnswers(context: StepContext, answers: readonly ClientResponse[]): void {
   const { role, config } = context.state;
   if (role.name !== 'follower') return;
@@ -46,14 +46,14 @@ export function onForwardAnswers(context: StepContext, answers: readonly ClientR
   for (const { requestId, answer: theirs } of awaited) answer(context, { origin: config.id, requestId }, theirs);
 }
 
-/** Reports errors for forwarded requests that the transport has dropped. These requests certainly have no effect, so the errors are definite. */
+/** Fails forwarded requests that the transport dropped. They cannot have taken effect, so the errors are definite. */
 export function onUnsent(context: StepContext, requestIds: readonly number[]): void {
   const { role, config } = context.state;
   if (role.name !== 'follower') return;
   const unsent = new Set(requestIds);
   const awaited = role.forwarded.filter((requestId) => unsent.has(requestId));
   context.updateFollower({ forwarded: role.forwarded.filter((requestId) => !unsent.has(requestId)) });
-  // The transport drops requests if the leader was removed from the members, or if too many messages are waiting.
+  // The transport drops requests if the leader has been removed from the cluster or if too many messages are queued.
   const isMember = latestConfiguration(context.state).some(({ id }) => id === role.leader);
   refuse(
     context,
@@ -82,7 +82,7 @@ function forward(context: StepContext, leader: NodeId, asked: readonly ClientReq
   context.send(leader, { kind: 'forward', term, asked: together });
 }
 
-/** Whether the leader is being removed from the members. Such a leader accepts no more requests, and may stop before it has refused them. */
+/** Whether the leader is being removed from the cluster. Such a leader accepts no new requests, and it may stop before it can reject them. */
 function isLeaving(state: State, leader: NodeId): boolean {
   return leavingMembers(state).some(({ id }) => id === leader);
 }
@@ -101,8 +101,7 @@ function refuse(
 }
 
 /**
- * Handles requests as the leader. First it appends the messages and sessions to the log. Then it starts transfers of the leadership and changes of
- * the membership.
+ * Handles requests on the leader. Appends message and session entries to the log first, then starts any leadership transfers and membership changes.
  */
 function lead(context: StepContext, origin: NodeId, asked: readonly ClientRequest[]): void {
   if (isHandingOver(context)) {
@@ -161,15 +160,15 @@ function administer(context: StepContext, origin: NodeId, { requestId, request }
   }
 }
 
-/** Whether this leader accepts no requests, because it transfers its leadership or is being removed. */
+/** Whether this leader is rejecting requests because it is transferring leadership or being removed. */
 function isHandingOver({ state }: StepContext): boolean {
   const { role, config } = state;
   return role.name === 'leader' && (role.transfer !== null || !isVoter(latestConfiguration(state), config.id));
 }
 
 /**
- * Transfers the leadership (dissertation, section 3.10). The leader refuses new requests, and sends its whole log to the next leader. Then it asks
- * that node to start an election at once. If this leader still leads after an election time-out, it accepts requests again.
+ * Starts a leadership transfer (dissertation, section 3.10). The leader stops accepting requests, brings the target's log up to date, and then tells
+ * the target to start an election immediately. If this node is still the leader after an election timeout, it resumes accepting requests.
  */
 function startTransfer(context: StepContext, requester: Requester, to: NodeId): void {
   const { role, config, commitIndex, applied } = context.state;
@@ -186,8 +185,8 @@ function startTransfer(context: StepContext, requester: Requester, to: NodeId): 
 }
 
 /**
- * Asks the chosen next leader to start an election, as soon as that node has the whole log. The node can win even if the others still hear from this
- * leader. So this leader gives up its lease (dissertation, section 6.4.1).
+ * Tells the transfer target to start an election as soon as it has the entire log. The target can win even while other nodes are still hearing from
+ * this leader, so this leader gives up its lease (dissertation, section 6.4.1).
  */
 export function tellWhenCaughtUp(context: StepContext, follower: NodeId): void {
   const { role, log, term } = context.state;

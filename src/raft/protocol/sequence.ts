@@ -1,8 +1,8 @@
 import { assert } from '../../base/assert.ts';
 
 /**
- * An immutable sequence whose indices begin at `first`. Appending is cheap: old and new versions share one array, and each
- * sees only its own part. Only appending to an old version copies the array.
+ * An immutable sequence whose indices start at `first`. Appending is cheap because old and new versions share a backing array, and each version sees
+ * only its own range. The array is copied only when appending to an old version.
  */
 export class Sequence<T> {
   readonly first: number;
@@ -17,12 +17,12 @@ export class Sequence<T> {
     this.length = length;
   }
 
-  /** A sequence of these items. The first one gets the index `first`. */
+  /** Creates a sequence from these items, with indices starting at `first`. */
   static of<T>(first: number, items: readonly T[] = []): Sequence<T> {
     return new Sequence([...items], 0, first, items.length);
   }
 
-  /** The index of the last item; `first - 1` if there is none. */
+  /** The index of the last item, or `first - 1` if the sequence is empty. */
   get last(): number {
     return this.first + this.length - 1;
   }
@@ -40,13 +40,16 @@ export class Sequence<T> {
     return new Sequence(shared, isNewest ? this.#offset : 0, this.first, this.length + items.length);
   }
 
-  /** A sequence of the items before `index`. */
+  /** Returns a sequence of the items before `index`. */
   truncate(index: number): Sequence<T> {
     assert(index >= this.first && index <= this.last + 1, () => `truncate at ${index} of ${this.first}..${this.last}`);
     return new Sequence(this.#shared, this.#offset, this.first, index - this.first);
   }
 
-  /** A sequence of the items from `index` on, which keep their indices. The memory of the dropped items is freed once they outnumber the others. */
+  /**
+   * Returns a sequence of the items at and after `index`, with their indices unchanged. Dropped items are freed once they outnumber the remaining
+   * ones.
+   */
   dropBefore(index: number): Sequence<T> {
     if (index <= this.first) return this;
     assert(index <= this.last + 1, () => `drop before ${index} of ${this.first}..${this.last}`);

@@ -4,9 +4,9 @@ import { type MessageOf, type NodeId, payloadBytesOf, type SnapshotMeta } from '
 import type { Progress, SnapshotReceiving, State } from './state.ts';
 import { configurationsIn, type StepContext, serveWaitingReads, termAt } from './step-context.ts';
 
-/** This file contains log compaction (section 7): a snapshot replaces the beginning of the log. replication.ts sends the snapshots. */
+/** Log compaction (section 7), in which a snapshot replaces a prefix of the log. See replication.ts for how snapshots are sent. */
 
-/** Describes a snapshot of the current application state. Null on a joining node that does not know the members yet. */
+/** Returns the metadata for a snapshot of the current application state. Returns null on a joining node that does not know the membership yet. */
 export function snapshotOf(state: State): SnapshotMeta | null {
   const { commitIndex, applied, configurations } = state;
   const { configuration } = present(configurations[0], 'the first configuration is committed');
@@ -21,8 +21,8 @@ export function snapshotOf(state: State): SnapshotMeta | null {
 }
 
 /**
- * Whether any follower that still answers is receiving a snapshot or will need one. If this node takes a newer snapshot meanwhile, the follower may
- * have to receive that one from the beginning.
+ * Whether any responsive follower is receiving a snapshot or will need one. If this node took a newer snapshot in the meantime, the follower might
+ * have to start over.
  */
 export function isCatchingUp(state: State): boolean {
   const { config, commitIndex } = state;
@@ -30,7 +30,7 @@ export function isCatchingUp(state: State): boolean {
   return answeringFollowers(state).some(({ mode, match }) => mode.name === 'snapshot' || commitIndex - match > most);
 }
 
-/** The followers that have answered within about the last election time-out. */
+/** The followers that have responded within roughly the last election timeout. */
 function answeringFollowers({ role, config, configurations }: State): Progress[] {
   if (role.name !== 'leader') return [];
   const members = configurations.at(-1)?.configuration ?? [];
@@ -39,7 +39,7 @@ function answeringFollowers({ role, config, configurations }: State): Progress[]
   );
 }
 
-/** Handles a piece of a snapshot that this node receives as a follower (figure 13). */
+/** Handles a snapshot chunk received by a follower (figure 13). */
 export function onInstallSnapshot(context: StepContext, from: NodeId, install: MessageOf<'install-snapshot'>): void {
   const { term } = context.state;
   const { snapshot, round } = install;
@@ -58,7 +58,7 @@ export function onInstallSnapshot(context: StepContext, from: NodeId, install: M
   if (!goesOnWithFormerLeader(context, from, snapshot)) takePiece(context, from, install);
 }
 
-/** The term in the messages of a former leader that continues to send its snapshot. It is lower than any real term. */
+/** The term that a former leader uses in its messages while it finishes sending a snapshot. It is lower than any real term. */
 const termOfNoLeader = 0;
 
 function isFromFormerLeader(
@@ -70,9 +70,9 @@ function isFromFormerLeader(
 }
 
 /**
- * After a change of the leader, a follower continues to receive the snapshot of the former leader. That is correct because a snapshot contains only
- * committed entries. The follower accepts the new leader's snapshot instead if that one is newer, or if the former leader has sent nothing between
- * two offers of the new leader.
+ * After a leader change, a follower keeps receiving the former leader's snapshot. This is safe because a snapshot contains only committed entries.
+ * The follower switches to the new leader's snapshot if that one is newer, or if the former leader sends nothing between two consecutive offers from
+ * the new leader.
  */
 function goesOnWithFormerLeader(context: StepContext, leader: NodeId, offered: SnapshotMeta): boolean {
   const { role, term } = context.state;
@@ -85,7 +85,7 @@ function goesOnWithFormerLeader(context: StepContext, leader: NodeId, offered: S
   return true;
 }
 
-/** A former leader continues to send its snapshot if the follower asks for it. */
+/** Lets a former leader keep sending its snapshot if the follower asks for more. */
 export function goOnSending(context: StepContext, to: NodeId, taken: MessageOf<'snapshot-taken'>): void {
   const { snapshot } = context.state;
   if (taken.complete || taken.received === 0 || snapshot?.index !== taken.index) return;
@@ -111,14 +111,14 @@ function takePiece(context: StepContext, from: NodeId, install: MessageOf<'insta
 }
 
 /**
- * Whether a piece belongs to the snapshot that this node is receiving. The sender must be the same, because two nodes may have different bytes in
- * their snapshots of the same index.
+ * Whether a chunk belongs to the snapshot that this node is receiving. The sender must match, because two nodes' snapshots at the same index may not
+ * be byte-identical.
  */
 function isSame(begun: SnapshotReceiving | null, from: NodeId, { index, term }: SnapshotMeta): boolean {
   return begun?.from === from && begun.snapshot.index === index && begun.snapshot.term === term;
 }
 
-/** Drops the log entries that a durable snapshot of this node replaces, except for the last of them. */
+/** Compacts the log after a local snapshot becomes durable. The most recent entries covered by the snapshot are retained. */
 export function onSnapshotTakenHere(context: StepContext, snapshot: SnapshotMeta): void {
   const { state } = context;
   if (isNewer(state, snapshot)) context.update({ snapshot });
@@ -128,8 +128,8 @@ export function onSnapshotTakenHere(context: StepContext, snapshot: SnapshotMeta
 }
 
 /**
- * The index of the last log entry to drop after a snapshot. Some newer entries are kept although the snapshot contains them, because a follower that
- * lacks them would otherwise need the whole snapshot.
+ * Returns the index of the last log entry to drop after a snapshot. Some recent entries are retained even though the snapshot covers them, because a
+ * follower that lacks them would otherwise need the entire snapshot.
  */
 function lastToDrop(state: State, index: number): number {
   const { logStart, log, config } = state;
@@ -146,13 +146,13 @@ function lastToDrop(state: State, index: number): number {
   return last;
 }
 
-/** The last index up to which all followers that still answer have the log. Followers that are receiving a snapshot are left out. */
+/** Returns the lowest match index among responsive followers, ignoring those that are receiving a snapshot. */
 function lowestMatch(state: State): number {
   const matches = answeringFollowers(state).flatMap(({ mode, match }) => (mode.name === 'snapshot' ? [] : [match]));
   return Math.min(state.log.last, ...matches);
 }
 
-/** Replaces the beginning of the log by a snapshot from a leader, once the snapshot is durable (figure 13, steps 6 to 8). */
+/** Replaces a prefix of the log with a leader's snapshot once that snapshot is durable (figure 13, steps 6 to 8). */
 export function onSnapshotReceived(context: StepContext, snapshot: SnapshotMeta): void {
   const { state } = context;
   if (isNewer(state, snapshot)) context.update({ snapshot });

@@ -6,16 +6,13 @@ import type { Answer, AnswerCode, ClientResponse, Entry, Message, NodeId } from 
 import { Sequence } from './sequence.ts';
 import type { Follower, Leader, LogStart, Requester, State } from './state.ts';
 
-/** The state of the node during a step, and the effects of the step so far. The handlers replace `state`, and never change the object itself. */
+/** Holds the node's state during a step, along with the effects produced so far. Handlers replace `state` rather than mutate it. */
 export class StepContext {
   state: State;
   readonly effects: Effect[] = [];
-  /** The time of the event on a monotonic clock, in milliseconds; 0 if the event has no time. */
+  /** The event's monotonic timestamp in milliseconds, or 0 if it has none. */
   nowMs = 0;
-  /**
-   * Whether the leader sends new entries to its followers at the end of the step. It sends only once per step, so that there are fewer and larger
-   * messages.
-   */
+  /** Whether the leader should send new entries to its followers at the end of the step. Sending once per step results in fewer, larger messages. */
   replicates = false;
 
   constructor(state: State) {
@@ -23,8 +20,8 @@ export class StepContext {
   }
 
   /**
-   * Replaces the state by a changed copy. The fields are copied by name, because V8 takes six times as long for a spread, and nearly every
-   * step does this several times.
+   * Replaces the state with an updated copy. Fields are copied by name because a spread is six times slower in V8, and nearly every step calls this
+   * several times.
    */
   update(change: Partial<Omit<State, 'config'>>): void {
     const old = this.state;
@@ -50,7 +47,7 @@ export class StepContext {
     this.state = Object.assign(copy, change);
   }
 
-  /** The role of this node as the leader. Throws if this node does not lead. */
+  /** This node's leader state. Throws if this node is not the leader. */
   get leader(): Leader {
     const { role } = this.state;
     assert(role.name === 'leader', 'only a leader does this');
@@ -92,18 +89,18 @@ export class StepContext {
     this.effects.push(effect);
   }
 
-  /** Sends a message at once. It must not depend on writes that are not durable yet. */
+  /** Sends a message immediately. The message must not depend on writes that are not yet durable. */
   send(to: NodeId, message: Message): void {
     this.effect({ type: 'send', to, message, afterWrite: 0 });
   }
 
-  /** Sends a message once all writes so far are durable. The receiver relies on these writes even if this node crashes. */
+  /** Sends a message once all earlier writes are durable. The receiver relies on those writes surviving a crash of this node. */
   sendWhenDurable(to: NodeId, message: Message): void {
     const { lastWrite, durableWrite } = this.state;
     this.effect({ type: 'send', to, message, afterWrite: lastWrite > durableWrite ? lastWrite : 0 });
   }
 
-  /** Changes the term and the vote of this node, and writes them to the disk. */
+  /** Updates this node's term and vote, and persists them. */
   persistTermAndVote(term: number, votedFor: NodeId | null): void {
     assert(term >= this.state.term, `terms never go back: ${this.state.term} to ${term}`);
     const isNew = term > this.state.term;
@@ -112,7 +109,7 @@ export class StepContext {
     if (isNew) this.update({ termWrite: this.state.lastWrite });
   }
 
-  /** Deletes the log from `truncateFrom` on, if that is not null, and appends the entries, durably. */
+  /** Truncates the log at `truncateFrom` unless it is null, appends the entries, and persists the result. */
   persistLog(truncateFrom: number | null, entries: readonly Entry[]): void {
     if (truncateFrom !== null) this.#truncate(truncateFrom);
     const first = this.state.log.last + 1;
@@ -122,14 +119,14 @@ export class StepContext {
     if (added.length > 0) this.useConfigurations([...this.state.configurations, ...added]);
   }
 
-  /** Empties the log, durably. It continues after `start`, which a stored snapshot contains. */
+  /** Clears the log and persists the change. The log restarts after `start`, which is covered by a stored snapshot. */
   restartLog(start: LogStart): void {
     this.update({ log: Sequence.of(start.index + 1), logStart: start });
     this.coveredBySnapshot(start.index);
     this.#persist(start, null, []);
   }
 
-  /** Notes that all entries up to `index` are durable, because a stored snapshot contains them. */
+  /** Marks all entries up to `index` as durable, because a stored snapshot covers them. */
   coveredBySnapshot(index: number): void {
     const { durableIndex, unsynced, log } = this.state;
     const reached = (lastIndex: number) => Math.min(log.last, Math.max(lastIndex, index));
@@ -174,14 +171,14 @@ export function configurationsIn(first: number, entries: readonly Entry[]): Stat
   );
 }
 
-/** The term of an entry in the log, or of the one right before the log. */
+/** Returns the term of a log entry, or of the entry just before the start of the log. */
 export function termAt(state: State, index: number): number {
   return index === state.logStart.index ? state.logStart.term : state.log.get(index).term;
 }
 
 /**
- * The last index at which this log may agree with the log of another node. That log has an entry of `term` at `index`, and both logs are known to
- * agree up to `agreed`. Terms never decrease within a log, so entries of a higher term in this log cannot agree (fast backtracking, section 5.3).
+ * Returns the last index at which this log might match another node's log. The other log has term `term` at `index`, and the two are known to match
+ * up to `agreed`. Terms never decrease within a log, so local entries with a higher term cannot match (fast backtracking, section 5.3).
  */
 export function lastPossibleMatch(state: State, index: number, term: number, agreed: number): number {
   let at = Math.min(index, state.log.last);
@@ -189,12 +186,12 @@ export function lastPossibleMatch(state: State, index: number, term: number, agr
   return at;
 }
 
-/** Answers a client of this node, or of the node that forwarded its request. */
+/** Responds to a client, either directly or through the node that forwarded its request. */
 export function answer(context: StepContext, { origin, requestId }: Requester, answer: Answer): void {
   answerTogether(context, [{ origin, requestId, answer }]);
 }
 
-/** Answers several clients, with one message per node. */
+/** Responds to several clients, sending one message per node. */
 export function answerTogether(
   context: StepContext,
   answers: readonly (Requester & { readonly answer: Answer })[],
@@ -213,12 +210,12 @@ export function answerTogether(
   }
 }
 
-/** The answer to a request that has failed and has no effect, now or later. */
+/** Creates the response for a failed request that did not and will never take effect. */
 export function definite(code: AnswerCode): Answer {
   return { ok: false, code, definite: true };
 }
 
-/** The answer to a request that has failed, but may have taken effect or may still do so. */
+/** Creates the response for a failed request that may have taken effect or may still do so. */
 export function indefinite(code: AnswerCode): Answer {
   return { ok: false, code, definite: false };
 }
@@ -227,7 +224,7 @@ export function answerReadIndex(context: StepContext, origin: NodeId, requestId:
   context.send(origin, { kind: 'read-index', term: context.state.term, requestId, index });
 }
 
-/** Answers a confirmed read of this node's client, once all entries up to `index` are delivered. */
+/** Responds to a local client's confirmed read once all entries up to `index` have been delivered. */
 export function serveRead(context: StepContext, requestId: number, index: number): void {
   context.update({ waitingReads: [...context.state.waitingReads, { requestId, index }] });
   serveWaitingReads(context);
@@ -244,7 +241,7 @@ export function serveWaitingReads(context: StepContext): void {
   }
 }
 
-/** Forgets forwarded requests and reads whose clients no longer wait. Otherwise those without an answer would accumulate. */
+/** Forgets forwarded requests and reads whose clients have stopped waiting. Otherwise, requests that never get a response would accumulate. */
 export function forgetRequests(context: StepContext, requestIds: readonly number[]): void {
   const { role, waitingReads } = context.state;
   const forgotten = new Set(requestIds);

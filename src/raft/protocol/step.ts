@@ -22,7 +22,7 @@ import { onInstallSnapshot, onSnapshotReceived, onSnapshotTakenHere } from './sn
 import type { DurableState, ProtocolConfig, State } from './state.ts';
 import { configurationsIn, forgetRequests, StepContext } from './step-context.ts';
 
-/** The whole protocol: the reaction of a node to an event. */
+/** The protocol's entry point. Computes a node's reaction to an event. */
 export const step: Step = (state, event) => stepTogether(state, [event]);
 
 /** Handles several events in order. A leader sends its entries only once, at the end. */
@@ -75,7 +75,7 @@ function handle(context: StepContext, event: Event): void {
   }
 }
 
-/** The state of a node when it starts with the content of its disk. */
+/** Builds a node's startup state from its durable state. */
 export function recover(config: ProtocolConfig, durable: DurableState, nowMs: number): Transition {
   const { term, votedFor, snapshot, entries } = durable;
   const logStart = { index: snapshot?.index ?? 0, term: snapshot?.term ?? 0 };
@@ -93,7 +93,7 @@ export function recover(config: ProtocolConfig, durable: DurableState, nowMs: nu
     commitIndex: logStart.index,
     applied: { position: snapshot?.position ?? 0, sessions: snapshot?.sessions ?? [] },
     role: { name: 'follower', leader: null, forwarded: [], receiving: null },
-    // Before the restart, this node may have helped a leader to get a lease. So it must not vote for another leader for a while.
+    // This node may have helped grant a lease before it restarted, so it must not vote for another leader for a while.
     heardMs: config.leaseMs === null ? null : nowMs,
     lastWrite: 0,
     durableWrite: 0,
@@ -109,8 +109,8 @@ export function recover(config: ProtocolConfig, durable: DurableState, nowMs: nu
 }
 
 /**
- * Handles a message of another node. A higher term is adopted, except from prevotes, whose term has not begun, and from candidates while
- * this node hears a leader.
+ * Handles a message from another node. A higher term is adopted, with two exceptions: prevote messages, whose term has not begun yet, and vote
+ * requests that arrive while this node is still hearing from a leader.
  */
 function onMessage(context: StepContext, from: NodeId, message: Message): void {
   if (message.kind === 'request-prevote') {
@@ -123,7 +123,7 @@ function onMessage(context: StepContext, from: NodeId, message: Message): void {
   }
 }
 
-/** Handles a message of this node's term or of an earlier one. */
+/** Handles a message from this node's current term or an earlier one. */
 function onMessageOfTerm(
   context: StepContext,
   from: NodeId,

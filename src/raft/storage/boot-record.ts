@@ -16,38 +16,38 @@ export interface DirectoryOwner {
   readonly clusterId: string;
 }
 
-/** The owner of a backup, which belongs to a cluster, but to none of its nodes. */
+/** The placeholder owner of a backup. A backup belongs to a cluster but not to any of its nodes. */
 export const nobody = { id: '' };
 
 export interface Boot {
-  /** The number of starts of the node, including this one. */
+  /** The number of times the node has started, including this time. */
   readonly count: number;
-  /** The initial members of the cluster, as of the node's first start; empty if the node joined a running cluster. */
+  /** The cluster's initial members, as of the node's first start. Empty if the node joined an existing cluster. */
   readonly founders: Configuration;
-  /** A random id from the directory's creation. Peers use it to recognize a node that lost its directory. */
+  /** A random ID assigned when the directory was created. Peers use it to detect a node that has lost its directory. */
   readonly directoryId: number;
-  /** The random ids of the node's last starts. The last id belongs to this start. The ids distinguish the directory from copies and backups of it. */
+  /** The random IDs of the node's most recent starts, ending with the current one. They distinguish the directory from its copies and backups. */
   readonly startIds: readonly number[];
   readonly cluster: KnownCluster;
 }
 
-/** The content of the file `boot`. */
+/** The contents of the `boot` file. */
 export interface BootRecord extends Pick<Boot, 'count' | 'founders' | 'directoryId'> {
-  /** The random ids of the directories of all members that this node has ever met. */
+  /** The directory ID of every member that this node has ever been connected to. */
   readonly metDirectories: ReadonlyMap<NodeId, number>;
 }
 
 /**
- * Counts a start of the node in the file `boot`:
+ * Increments the node's boot count in the `boot` file, which has this layout:
  *
  *   preamble | checksum of the rest (u32) | node id | cluster id | count (u53) | founders (configuration)
  *   | directoryId (u53) | number of met directories (u32) | node id and directoryId (u53) of each
  *
- * The caller holds the lock of the directory, and the file is durable before this function resolves. So no two starts get
- * the same count. The founders of the first start are kept, because a majority of other founders might form a second
- * cluster. The file is replaced by a rename, so a crash leaves the old or the new version.
+ * No two starts get the same count, because the caller holds the directory lock and the file is durable before this function resolves. The founders
+ * from the first start are preserved, because a majority of a different set of founders could form a second cluster. The file is replaced with an
+ * atomic rename, so a crash leaves either the old or the new version.
  *
- * The log is created before this file. A directory with a boot record but without a log has lost its log.
+ * The log is created before this file, so a directory that has a boot record but no log has lost its log.
  */
 export async function countBoot(
   directory: Directory,
@@ -79,7 +79,7 @@ export async function countBoot(
   return { ...record, startIds, cluster: { logId, met: new Map(met) } };
 }
 
-/** Stores what this node now knows of its cluster. `before` is the content of the files before this change. */
+/** Persists this node's updated knowledge of its cluster. `before` holds the files' previous contents. */
 export async function storeCluster(
   directory: Directory,
   owner: DirectoryOwner,
@@ -101,12 +101,12 @@ function directoriesOf({ met }: KnownCluster): ReadonlyMap<NodeId, number> {
   return new Map([...met].map(([id, { directoryId }]) => [id, directoryId]));
 }
 
-/** Replaces the boot record, without counting a start. */
+/** Replaces the boot record without incrementing the boot count. */
 export async function storeBoot(directory: Directory, owner: DirectoryOwner, boot: BootRecord): Promise<void> {
   await directory.replace('boot', encode(owner, boot));
 }
 
-/** The content of the file `boot`; null if there is none. */
+/** Reads the `boot` file. Returns null if it does not exist. */
 export async function readBoot(directory: Directory): Promise<(BootRecord & { owner: DirectoryOwner }) | null> {
   const found = await directory.read('boot');
   return found === null ? null : bootIn(directory.pathOf('boot'), found);
@@ -122,7 +122,7 @@ function encode(
   return sealedFile(bootFile, content);
 }
 
-/** Decodes the content of the file `boot`. Throws `corrupt-boot` if it is damaged. */
+/** Decodes the contents of the `boot` file. Throws `corrupt-boot` if it is corrupt. */
 export function bootIn(path: string, bytes: Uint8Array): BootRecord & { owner: DirectoryOwner } {
   return openedFile(bootFile, path, bytes, (reader) => {
     const owner = { id: reader.string(), clusterId: reader.string() };
@@ -134,8 +134,8 @@ export function bootIn(path: string, bytes: Uint8Array): BootRecord & { owner: D
 }
 
 /**
- * Throws if the directory belongs to another node or cluster. With such a directory, this node could vote twice in a term or deliver the
- * messages of another cluster.
+ * Throws if the directory belongs to another node or cluster. Using it could make this node vote twice in a term or deliver another cluster's
+ * messages.
  */
 function checkOwner(directory: string, found: DirectoryOwner, { id, clusterId }: DirectoryOwner): void {
   if (found.id === id && found.clusterId === clusterId) return;
@@ -151,7 +151,9 @@ function checkOwner(directory: string, found: DirectoryOwner, { id, clusterId }:
   });
 }
 
-/** Creates an empty log, unless an interrupted first start has done so. Throws if the log has entries, because its boot record is then lost. */
+/**
+ * Creates an empty log, unless an interrupted first start already did. Throws if the log has entries, because that means the boot record was lost.
+ */
 async function beginLog(directory: Directory, names: readonly string[]): Promise<void> {
   if (segmentNumbers(names).length > 0) {
     const { lastGroup } = await readLog(directory, names);

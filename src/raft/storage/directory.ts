@@ -4,18 +4,18 @@ import type { DirectoryLock, Disk, DiskFile } from '../../base/disk.ts';
 export type Directory = ReturnType<typeof directoryAt>;
 export type OpenFile = ReturnType<typeof openFile>;
 
-/** The directory of a node, with promises instead of callbacks. The log uses callbacks for its writes. */
+/** A promise-based wrapper around a node's directory. Log writes use callbacks instead. */
 export function directoryAt(clock: Clock, disk: Disk, path: string) {
   const pathOf = (name: string): string => `${path}/${name}`;
   const sync = (directory = path) => promised<void>(clock, (done) => disk.syncDirectory(directory, done));
   const open = async (name: string, access?: 'read') =>
     openFile(clock, await promised<DiskFile>(clock, (done) => disk.open(pathOf(name), done, access)));
-  /** Renames a file, durably. */
+  /** Durably renames a file. */
   const rename = async (from: string, to: string): Promise<void> => {
     await promised<void>(clock, (done) => disk.rename(pathOf(from), pathOf(to), done));
     await sync();
   };
-  /** Creates or overwrites a file with these bytes, durably, and leaves it open. */
+  /** Durably creates or overwrites a file with these bytes, and leaves it open. */
   const create = async (name: string, bytes: Uint8Array): Promise<OpenFile> => {
     const file = await open(name);
     await file.orClosed(async () => {
@@ -33,19 +33,19 @@ export function directoryAt(clock: Clock, disk: Disk, path: string) {
     names: () => promised<readonly string[]>(clock, (done) => disk.list(path, done)),
     read: (name: string) => promised<Uint8Array | null>(clock, (done) => disk.readFile(pathOf(name), done)),
     remove: (name: string) => promised<void>(clock, (done) => disk.remove(pathOf(name), done)),
-    /** Creates the directory and its parents, durably. */
+    /** Durably creates the directory and its parents. */
     make: async (): Promise<void> => {
       await promised<void>(clock, (done) => disk.makeDirectory(path, done));
       const names = path.split('/').filter((name) => name !== '');
       for (let depth = names.length - 1; depth >= 0; depth--) await sync(names.slice(0, depth).join('/') || '.');
     },
-    /** Locks the directory. Resolves to the function that unlocks it. */
+    /** Locks the directory. Resolves to a function that unlocks it. */
     lock: async (): Promise<() => Promise<void>> => {
       const lock = await promised<DirectoryLock>(clock, (done) => disk.lock(path, done));
       return () => promised(clock, (done) => lock.release(done));
     },
     rename,
-    /** Replaces a whole file, durably. A crash leaves the old one or the new one. */
+    /** Atomically and durably replaces a file. A crash leaves either the old or the new version. */
     replace: async (name: string, bytes: Uint8Array): Promise<void> => {
       const draft = `${name}.new`;
       const file = await create(draft, bytes);
@@ -56,7 +56,7 @@ export function directoryAt(clock: Clock, disk: Disk, path: string) {
   };
 }
 
-/** An open file whose methods return promises. `port` is the same file, whose methods take callbacks. */
+/** A promise-based wrapper around an open file. `port` is the underlying callback-based file. */
 function openFile(clock: Clock, port: DiskFile) {
   const close = () => promised<void>(clock, (done) => port.close(done));
   return {
@@ -69,7 +69,7 @@ function openFile(clock: Clock, port: DiskFile) {
       promised<void>(clock, (done) => port.writeDurably(position, bytes, done)),
     truncate: (length: number) => promised<void>(clock, (done) => port.truncate(length, done)),
     sync: () => promised<void>(clock, (done) => port.fdatasync(done)),
-    /** Runs `make`, and closes the file if that fails. Otherwise a program that retries would run out of file handles. */
+    /** Runs `make` and closes the file if it fails. Otherwise a program that retries would run out of file handles. */
     orClosed: async <T>(make: () => Promise<T>): Promise<T> => {
       try {
         return await make();

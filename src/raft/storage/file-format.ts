@@ -3,8 +3,7 @@ import { ChaosError } from '../../base/errors.ts';
 import { checksum } from '../checksum.ts';
 
 /**
- * Every storage file begins with a preamble. It must stay the same in all versions, so that each version recognizes the
- * files of the others:
+ * Every storage file begins with a preamble. Its layout must never change, so that any version can recognize files written by any other:
  *
  *   magic (8 bytes) | format version (u32) | checksum of these twelve bytes (u32)
  */
@@ -13,7 +12,7 @@ export const preambleBytes = 16;
 export interface FileKind {
   readonly magic: string;
   readonly version: number;
-  /** Makes the error for a damaged file of this kind. */
+  /** Creates the error for a corrupt file of this kind. */
   readonly damaged: (path: string, offset: number, what: string) => ChaosError;
 }
 
@@ -49,7 +48,7 @@ export const bootFile: FileKind = {
 
 export const identityFile: FileKind = { ...bootFile, magic: 'RAFTIDEN' };
 
-/** A whole file: preamble | checksum of the content (u32) | content. */
+/** Encodes a complete file: preamble | checksum of the content (u32) | content. */
 export function sealedFile(kind: FileKind, content: ByteWriter): Uint8Array {
   const body = content.finish();
   const writer = new ByteWriter();
@@ -57,7 +56,7 @@ export function sealedFile(kind: FileKind, content: ByteWriter): Uint8Array {
   return writer.u32(checksum(body)).raw(body).finish();
 }
 
-/** Reads what `sealedFile` has written. Throws if it is damaged. */
+/** Decodes a file produced by `sealedFile`. Throws if the file is corrupt. */
 export function openedFile<T>(kind: FileKind, path: string, bytes: Uint8Array, read: (content: ByteReader) => T): T {
   checkPreamble(kind, path, bytes);
   try {
@@ -78,7 +77,7 @@ export function writePreamble(writer: ByteWriter, { magic, version }: Pick<FileK
   writer.text(magic).u32(version).u32(preambleSum(magic, version));
 }
 
-/** Throws unless the file begins with the preamble of this kind, in the version that this program reads. */
+/** Throws unless the file begins with this kind's preamble and has the format version that this program supports. */
 export function checkPreamble({ magic, version, damaged }: FileKind, path: string, file: Uint8Array): void {
   if (file.length < preambleBytes) throw damaged(path, 0, 'ends within its header');
   const found = u32At(file, 8);

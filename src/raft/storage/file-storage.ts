@@ -17,9 +17,9 @@ import type { Recovered, SnapshotPiece, Storage, StorageEvents, StoredPiece } fr
 import { Work } from './work.ts';
 
 export interface FileStorageOptions {
-  /** The approximate maximum length of a log file. */
+  /** The approximate maximum size of a log file, in bytes. */
   readonly segmentBytes?: number;
-  /** The length of a snapshot chunk, which has one checksum. Chunks are always read as a whole. */
+  /** The size of a snapshot chunk, in bytes. Each chunk has its own checksum and is always read in full. */
   readonly snapshotChunkBytes?: number;
 }
 
@@ -29,8 +29,8 @@ export const defaultSizes = {
 } satisfies FileStorageOptions;
 
 /**
- * Stores the log and the snapshots as files in one directory. Other files there are left alone. No failed operation is
- * repeated: the node must stop, and reads at its next start what the disk really holds.
+ * Stores the log and snapshots as files in a single directory, leaving any other files there untouched. Failed operations are never retried. Instead,
+ * the node must stop and reread the disk's actual contents on its next start.
  */
 export class FileStorage implements Storage {
   readonly #clock: Clock;
@@ -52,8 +52,8 @@ export class FileStorage implements Storage {
   }
 
   /**
-   * Locks the directory before `open`, checks its owner (`wrong-directory`) and counts this start. The first start also
-   * stores the founders of the cluster and a random id of the directory. The directory of another owner is not changed.
+   * Locks the directory, verifies its owner and increments the boot count. Call this before `open`. The first start also stores the cluster's
+   * founders and a random directory ID. If the directory has a different owner, this fails with `wrong-directory` and leaves it unchanged.
    */
   claim(owner: DirectoryOwner, founders: Configuration, random: Random, done: Callback<Boot>): void {
     const count = async (): Promise<Boot> => {
@@ -65,7 +65,7 @@ export class FileStorage implements Storage {
     this.#inTurn(`opening ${this.#directory.path}`, () => this.#orShut(count), done);
   }
 
-  /** Stores what this node knows of the other members. The directory must be claimed. */
+  /** Persists what this node knows about the other members. The directory must already be claimed. */
   remember(cluster: KnownCluster, done: Callback<void>): void {
     const { owner, boot } = present(this.#claimed, 'the directory is claimed first');
     const store = async () => {
@@ -96,8 +96,7 @@ export class FileStorage implements Storage {
   }
 
   /**
-   * Unlocks the directory once no operation is in progress. Otherwise a late write could damage the files of the next process that locks the
-   * directory.
+   * Unlocks the directory once all pending operations have finished. Otherwise a late write could corrupt the files of the next process to lock it.
    */
   close(done: Callback<void>): void {
     assert(!this.#closed, 'storage is closed once');
@@ -112,8 +111,8 @@ export class FileStorage implements Storage {
   }
 
   #inTurn<T>(context: string, job: () => Promise<T>, done: Callback<T>): void {
-    // The job begins after a promise of the clock. Otherwise the simulator could advance its virtual time while the job awaits promises that are
-    // already settled.
+    // Start the job from a promise created by the clock. Otherwise the simulator could advance virtual time while the job is awaiting promises that
+    // have already settled.
     const begin = (): Promise<T> => this.#clock.promise<void>((resolve) => resolve()).then(job);
     if (!this.#closed) this.#work.inTurn(context, begin, done);
     else this.#clock.setTimer(0, () => done(failure(new ChaosError('closed', `${context}: the storage is closed`))));
@@ -128,7 +127,8 @@ export class FileStorage implements Storage {
     try {
       return await open();
     } catch (error) {
-      // If `open` fails, the directory is unlocked for other processes. An error from closing the files is ignored, because the first error matters.
+      // If `open` fails, unlock the directory for other processes. Ignore any error from closing the files, because the original error is the one
+      // that matters.
       await this.#shut().catch(() => undefined);
       throw error;
     }
@@ -144,7 +144,7 @@ export class FileStorage implements Storage {
     const directory = this.#directory;
     await this.#enter();
     const names = await directory.names();
-    // `readStored` changes no file. So if it finds damage and throws, the directory stays as it was.
+    // `readStored` modifies no files, so if it throws on corruption, the directory is left untouched.
     const { snapshot, replay, entries } = await readStored(directory, names, this.#snapshots);
     await directory.sync();
     for (const name of leftovers(names)) await directory.remove(name);
@@ -156,7 +156,7 @@ export class FileStorage implements Storage {
     return { durable: { term, votedFor, snapshot, entries: entries === 'stale' ? [] : entries }, tornBytes };
   }
 
-  /** Opens the log for writing. If `restart` is given, the log continues after that snapshot, durably. */
+  /** Opens the log for writing. If `restart` is given, durably resets the log to start after that snapshot. */
   async #startLog(
     events: StorageEvents,
     replay: LogReplay,
@@ -195,7 +195,7 @@ export class FileStorage implements Storage {
   }
 }
 
-/** The names of the files that an interrupted run was still creating or deleting. */
+/** Returns the names of files that an interrupted run was in the middle of creating or deleting. */
 function leftovers(names: readonly string[]): string[] {
   const drafts = [segmentDraftName, ...snapshotDraftNames].filter((name) => names.includes(name));
   const needed = newestRun(names);
@@ -206,11 +206,11 @@ function leftovers(names: readonly string[]): string[] {
 interface StoredState {
   readonly snapshot: SnapshotMeta | null;
   readonly replay: LogReplay;
-  /** The log entries after the snapshot. `stale` means that the log does not contain the snapshot's last entry, and must be replaced. */
+  /** The log entries after the snapshot, or `stale` if the log does not contain the snapshot's last entry and must be replaced. */
   readonly entries: readonly Entry[] | 'stale';
 }
 
-/** Reads the stored state from a directory that contains files with these names. Changes nothing, and throws if anything is damaged or missing. */
+/** Reads the stored state from a directory, given its file names. Modifies nothing, and throws if anything is corrupt or missing. */
 export async function readStored(
   directory: Directory,
   names: readonly string[],

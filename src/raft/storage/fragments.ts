@@ -2,20 +2,20 @@ import { putU32, u32At } from '../../base/bytes.ts';
 import { checksum } from '../checksum.ts';
 
 /**
- * A record of the log is split into fragments, so that none crosses a disk sector:
+ * A log record is split into fragments so that no fragment crosses a sector boundary:
  *
- *   checksum of the header (u32) | checksum of the data (u32) | record number (u32) | data length (u16)
+ *   header checksum (u32) | data checksum (u32) | record number (u32) | data length (u16)
  *   | flags: first fragment (1), last fragment (2) (u8) | 1 (u8) | data
  *
- * The rest of a sector is filled with zeros if no fragment fits.
+ * If no fragment fits in the rest of a sector, it is padded with zeros.
  *
- * A power cut leaves each sector of a write either old or new. The old content is zeros, or the file ended before. This
- * separates two cases, in the last record too:
- * - *torn*: the fragment is zeros to the end of the sector, or the file ends within it. A power cut does this.
- * - *damaged*: a checksum is wrong in any other way.
+ * After a power failure, each sector of a write holds either its old or its new contents. The old contents are either zeros or beyond the end of the
+ * file. This makes two cases distinguishable, even in the last record:
+ * - *torn*: the fragment is all zeros to the end of the sector, or the file ends inside it. This is what a power failure causes.
+ * - *damaged*: any other checksum mismatch.
  *
- * The header has its own checksum, so that a flipped bit in the length does not make a fragment look torn. This checksum
- * includes segment and offset, so that a misplaced sector counts as damaged.
+ * The header has its own checksum, so a flipped bit in the length cannot make a fragment look torn. That checksum also covers the segment number and
+ * offset, so a misplaced sector counts as damaged.
  */
 export const sectorBytes = 512;
 const fragmentHeaderBytes = 16;
@@ -28,7 +28,7 @@ export interface LogPlace {
   readonly offset: number;
 }
 
-/** Splits a record into fragments. `segment` and `offset` tell where they will be written. The record must not be empty. */
+/** Splits a record into fragments. `segment` and `offset` specify where they will be written. The record must not be empty. */
 export function fragmented(record: Uint8Array, { segment, offset }: LogPlace, number: number): Uint8Array {
   const bytes = new Uint8Array(fragmentedLength(record.length, offset));
   let at = roomAt(offset) > fragmentHeaderBytes ? 0 : roomAt(offset);
@@ -62,12 +62,12 @@ function roomAt(offset: number): number {
 }
 
 function headerSum(bytes: Uint8Array, at: number, segment: number, offset: number): number {
-  // Different offsets within a segment give different values, because multiplication by an odd number modulo 2^32 is reversible.
+  // Distinct offsets within a segment yield distinct values, because multiplication by an odd number is invertible modulo 2^32.
   const place = Math.imul(segment, 0x9e3779b1) ^ Math.imul(offset, 0x85ebca6b);
   return (checksum(bytes, at + 4, at + fragmentHeaderBytes) ^ place) >>> 0;
 }
 
-/** Reads a segment of the log, one fragment after the other. The fields describe the fragment that `next` has read last. */
+/** Reads a log segment one fragment at a time. The fields describe the fragment most recently read by `next`. */
 export class FragmentReader {
   readonly file: Uint8Array;
   readonly #segment: number;
@@ -115,7 +115,7 @@ export class FragmentReader {
     return 'fragment';
   }
 
-  /** Continues at the next sector. */
+  /** Skips to the next sector. */
   skipSector(): void {
     this.position = Math.min(this.file.length, this.start + roomAt(this.start));
   }

@@ -7,14 +7,14 @@ import type { NodeId } from '../protocol/messages.ts';
 import type { LogStart } from '../protocol/state.ts';
 
 /**
- * A record of the log: a group of writes that become durable together.
+ * A log record: a group of writes that become durable together.
  *
- *   flags (u8) | checkpoint, if there is one | writes, up to the end
+ *   flags (u8) | optional checkpoint | writes, to the end of the record
  */
 export interface Group {
-  /** Whether this is the last group of its segment. The log continues in the next segment, which exists already. */
+  /** Whether this is the last group in its segment. If so, the log continues in the next segment, which already exists. */
   readonly seals: boolean;
-  /** The state of the log before this group. The first group of each segment contains it, so that earlier segments can be deleted. */
+  /** The state of the log before this group. The first group in each segment has a checkpoint, so that earlier segments can be deleted. */
   readonly checkpoint: Checkpoint | null;
   readonly writes: readonly LoggedWrite[];
 }
@@ -34,7 +34,7 @@ const checkpointCodec = record<Checkpoint>((take) => ({
   lastIndex: take(u53),
 }));
 const logStart = optional(record<LogStart>((take) => ({ index: take(u53), term: take(u53) })));
-// Log indices begin at 1, so the file contains 0 if `truncateFrom` is null.
+// A null `truncateFrom` is encoded as 0, because log indices start at 1.
 const truncateFrom = orNull(u53, 0);
 const writeCodec = record<LoggedWrite>((take) => ({
   term: take(u53),
@@ -47,17 +47,14 @@ const writeCodec = record<LoggedWrite>((take) => ({
 const sealsFlag = 1;
 const checkpointFlag = 2;
 
-/**
- * The length in bytes at which a group of writes is complete. Further writes go to the next group. The limit bounds the memory for a group, and the
- * time to sync it.
- */
+/** The size, in bytes, at which a write group is full. Further writes go into the next group. The limit bounds a group's memory use and sync time. */
 const longGroupBytes = 1024 * 1024;
 
 const groupWriter = new ByteWriter(64 * 1024);
 
 /**
- * Encodes the first of these writes as a group, which ends once it is at least `longGroupBytes` long. `count` is the number of writes in the group.
- * The list must not be empty.
+ * Encodes a prefix of these writes as a group, stopping once the group reaches `longGroupBytes`. `count` is the number of writes included. `writes`
+ * must not be empty.
  */
 export function encodeGroup(
   writes: readonly Write[],
@@ -78,7 +75,7 @@ export function sealGroup(group: Uint8Array): void {
   group[0] = (group[0] as number) | sealsFlag;
 }
 
-/** Decodes a group that `encodeGroup` has written. Payloads are views of `bytes`. Throws `malformed` if the bytes are not a group. */
+/** Decodes a group produced by `encodeGroup`. Payloads are views into `bytes`. Throws `malformed` if the bytes are not a valid group. */
 export function decodeGroup(bytes: Uint8Array): Group {
   const reader = new ByteReader(bytes);
   const flags = reader.u8();

@@ -6,30 +6,30 @@ import type { NodeId } from '../protocol/messages.ts';
 import type { Directory } from './directory.ts';
 import { identityFile, openedFile, sealedFile } from './file-format.ts';
 
-/** The content of the file `identity`: random ids that distinguish a directory from its copies, and the cluster's log from other logs. */
+/** The contents of the `identity` file: random IDs that distinguish a directory from its copies, and the cluster's log from other logs. */
 export interface StoredIdentity {
-  /** The number of the start that the last of `startIds` belongs to. */
+  /** The boot number that corresponds to the last ID in `startIds`. */
   readonly count: number;
   readonly startIds: readonly number[];
   readonly logId: number | null;
-  /** The last start of each member that this node has met. */
+  /** The most recent start that this node has seen of each member. */
   readonly metStarts: ReadonlyMap<NodeId, NodeStart>;
 }
 
 /**
- * The number of starts of this node whose random ids are kept. Other members recognize the node by the id of the last start that they have met. If
- * they have met only earlier starts, they accept the node without a check of the id.
+ * The number of recent start IDs that this node keeps. Another member identifies the node by the last start ID that it saw. If that start is older
+ * than all the retained ones, the member accepts the node without checking the ID.
  */
 const keptStarts = 100;
 
-/** A random id with 53 bits. */
+/** Returns a random 53-bit ID. */
 export function newId(random: Random): number {
   return random.integer(0, 0x1f_ffff) * 0x1_0000_0000 + random.integer(0, 0xffff_ffff);
 }
 
 /**
- * The content of the file `identity` for a new start of the node, with a random id for this start. Programs with version 1 of the protocol between
- * peers do not write the file. Starts of such programs get their ids now, and no other node has met these ids.
+ * Returns the contents of the `identity` file for a new start, adding a random ID for that start. Programs that use version 1 of the peer protocol do
+ * not write this file, so IDs for their starts are backfilled here. No other node has seen the backfilled IDs.
  */
 export function identityOfStart(count: number, before: StoredIdentity | null, random: Random): StoredIdentity {
   const { startIds, ...known } = before ?? { count: 0, startIds: [], logId: null, metStarts: new Map() };
@@ -42,7 +42,7 @@ export async function readIdentity(directory: Directory): Promise<StoredIdentity
   return found === null ? null : identityIn(directory.pathOf('identity'), found);
 }
 
-/** Decodes the content of the file `identity`. Throws `corrupt-boot` if it is damaged. */
+/** Decodes the contents of the `identity` file. Throws `corrupt-boot` if it is corrupt. */
 export function identityIn(path: string, bytes: Uint8Array): StoredIdentity {
   return openedFile(identityFile, path, bytes, (reader) => ({
     count: reader.u53(),

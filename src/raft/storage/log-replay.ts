@@ -19,28 +19,28 @@ import {
 interface ReplayedSegment {
   readonly number: number;
   readonly path: string;
-  /** The offset after the last complete group of the segment. The next group is written here. */
+  /** The offset just past the segment's last complete group. The next group is written here. */
   readonly end: number;
-  /** The number of bytes of an incomplete group after `end`. */
+  /** The size, in bytes, of any incomplete group after `end`. */
   readonly tornBytes: number;
-  /** Offset and bytes of the last complete group; null if there is none. */
+  /** The offset and bytes of the last complete group, or null if there is none. */
   readonly last: { readonly start: number; readonly bytes: Uint8Array } | null;
-  /** Whether the last group is marked as the end of the segment, so that the log continues in the next one. */
+  /** Whether the last group seals the segment, meaning that the log continues in the next one. */
   readonly sealed: boolean;
 }
 
-/** Joins the fragments of a group in a buffer. The buffers are small, because an entry in memory keeps the whole buffer that it is a part of. */
+/** Reassembles a group from its fragments. The buffers are small because an in-memory entry keeps its entire backing buffer alive. */
 const groupWriter = new ByteWriter(64 * 1024);
 
 /**
- * Reads the segments of a log in ascending order. A power cut can only tear the last group, because each group is durable
- * before the next one is written. Any other damage throws `corrupt-log`.
+ * Reads a log's segments in ascending order. A power failure can tear only the last group, because each group is durable before the next one is
+ * written. Throws `corrupt-log` on any other damage.
  */
 export class LogReplay {
   image = new LogImage();
   readonly segments: ReplayedSegment[] = [];
   readonly coverage = new Coverage();
-  /** The number of the last group, modulo 2^32; null if it is unknown. */
+  /** The number of the last group modulo 2^32, or null if unknown. */
   lastGroup: number | null = 0;
 
   add(number: number, path: string, file: Uint8Array): void {
@@ -122,7 +122,7 @@ export class LogReplay {
     if (segment.sealed && segment.tornBytes > 0) {
       throw logFile.damaged(segment.path, segment.end, 'has bytes after its last record');
     }
-    // The next segment is created in advance. So an empty segment may follow one whose end is not marked.
+    // The next segment is created ahead of time, so an empty segment may follow an unsealed one.
     const isReady = segment.last === null && segment.tornBytes === 0 && before?.last !== null;
     if (before !== undefined && !before.sealed && !isReady) {
       throw logFile.damaged(before.path, before.end, 'ends before the next segment begins');
@@ -156,15 +156,15 @@ function decoded(bytes: Uint8Array, path: string, offset: number): Group {
   }
 }
 
-/** The state after all writes of the log: term, vote and entries. */
+/** The term, vote and entries that result from replaying all writes in the log. */
 class LogImage {
   term = 0;
   votedFor: NodeId | null = null;
-  /** Index and term of the entry before the first one. The term is null if it is unknown. */
+  /** The index and term of the entry just before the first one. The term is null if unknown. */
   start: { readonly index: number; readonly term: number | null } = { index: 0, term: 0 };
   entries: Entry[] = [];
 
-  /** The state of the log at the beginning of a segment, from the segment's checkpoint. It is needed if the earlier segments were deleted. */
+  /** Creates the log state at the start of a segment from that segment's checkpoint. Needed when the earlier segments have been deleted. */
   static after({ term, votedFor, lastIndex }: Checkpoint): LogImage {
     const image = new LogImage();
     image.term = term;
@@ -190,8 +190,8 @@ class LogImage {
   }
 
   /**
-   * The entries after the snapshot; all entries if there is no snapshot.
-   * - `stale`: the log lacks the snapshot's last entry or has another one there, so none of its entries follow the snapshot.
+   * Returns the entries after the snapshot, or all entries if there is no snapshot. May instead return:
+   * - `stale`: the log lacks the snapshot's last entry or has a different entry at that index, so none of its entries follow the snapshot.
    * - `gap`: entries between the snapshot and the log are missing or may be missing.
    */
   entriesAfter(snapshot: SnapshotMeta | null): Entry[] | 'stale' | 'gap' {
@@ -215,15 +215,17 @@ class LogImage {
   }
 }
 
-/** A log that was read and is open for writing. */
+/** A log that has been replayed and is open for writing. */
 export interface ResumedLog {
   readonly current: OpenSegment;
-  /** The empty segment after the last one, if an earlier run created it in advance; else null. */
+  /** The empty next segment if an earlier run created it ahead of time, otherwise null. */
   readonly next: OpenSegment | null;
   readonly nextGroup: number;
 }
 
-/** The numbers of the newest segments without a gap. Older segments were deleted, but a power cut may have brought them back. */
+/**
+ * Returns the numbers of the newest contiguous run of segments. Any older segments had been deleted, but may have reappeared after a power failure.
+ */
 export function newestRun(names: readonly string[]): number[] {
   const numbers = segmentNumbers(names);
   const first = numbers.findLastIndex((number, at) => number !== (numbers[at - 1] ?? Number.NaN) + 1);
@@ -244,11 +246,11 @@ export async function readLog(directory: Directory, names: readonly string[]): P
 }
 
 /**
- * Makes the log durable as it was read, and opens it for writing.
+ * Makes the replayed log durable and opens it for writing.
  *
- * The last group may be in the page cache only. After a failed sync the kernel may even consider it written, so it is
- * written again and synced. Earlier groups are durable already. The file is truncated after the last group, even if it
- * seems to end there: the previous run may have truncated it without a successful sync.
+ * The last group may exist only in the page cache. After a failed sync, the kernel may even have marked it clean, so it is rewritten and synced.
+ * Earlier groups are already durable. The file is truncated after the last group even if it appears to end there, because the previous run may have
+ * truncated it without a successful sync.
  */
 export async function resumeLog(directory: Directory, { segments, lastGroup }: LogReplay): Promise<ResumedLog> {
   const nextGroup = ((lastGroup ?? 0) + 1) >>> 0;

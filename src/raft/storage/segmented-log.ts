@@ -11,15 +11,14 @@ import type { StorageEvents } from './storage.ts';
 import type { Work } from './work.ts';
 
 /**
- * The writing side of the log. Writes that arrive while the disk is busy form a group, which is synced once (group commit).
- * A failed write is never repeated, because after a failed fdatasync nobody knows what the disk holds. The log then reports
- * `failed` and takes no more writes.
+ * The write side of the log. Writes that arrive while the disk is busy are batched into a group and synced together (group commit). A failed write is
+ * never retried, because the contents of the disk are unknown after a failed fdatasync. Instead, the log reports `failed` and accepts no more writes.
  *
- * The next segment is created in the background once the current one is half full. The group that fills a segment is marked
- * as its last one, so the switch needs no extra write.
+ * The next segment is created in the background once the current one is half full. The group that fills a segment is marked as the segment's last
+ * group, so switching segments needs no extra write.
  *
- * Segments are not preallocated with zeros. That would make a sync a quarter faster, but a torn write could then not be
- * told from damage, and each start would have to read the zeros.
+ * Segments are not preallocated with zeros. Preallocation would make syncs 25% faster, but a torn write would be indistinguishable from corruption,
+ * and every startup would have to read the zeros.
  */
 export class SegmentedLog {
   readonly #directory: Directory;
@@ -31,7 +30,7 @@ export class SegmentedLog {
   #next: OpenSegment | null;
   #making = false;
   #nextGroup: number;
-  /** The state of the log after all groups so far, including a group that is being written. */
+  /** The state of the log after all groups so far, including the one currently being written. */
   #reached: Checkpoint;
   #waiting: Write[] = [];
   #busy = false;
@@ -61,17 +60,17 @@ export class SegmentedLog {
     if (!this.#busy) this.#commitGroup();
   }
 
-  /** Deletes the segments that a durable snapshot up to `index` replaces. */
+  /** Deletes the segments covered by a durable snapshot at `index`. */
   async dropCovered(index: number): Promise<void> {
     for (const number of this.#coverage.dropBefore(index)) await this.#directory.remove(segmentNameOf(number));
   }
 
-  /** Ignores all further writes, and reports no more events. Operations that have already begun continue, and `Work` still counts them. */
+  /** Stops accepting writes and reporting events. Operations already in progress continue, and `Work` still counts them. */
   stop(): void {
     this.#stopped = true;
   }
 
-  /** Closes the files of the log. Must be called when no operation is in progress. */
+  /** Closes the log files. Must not be called while an operation is in progress. */
   async close(): Promise<void> {
     this.stop();
     for (const segment of [this.#current, this.#next]) await segment?.file.close();

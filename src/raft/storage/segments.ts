@@ -5,17 +5,15 @@ import { checkPreamble, logFile, preambleBytes, writePreamble } from './file-for
 import { sectorBytes } from './fragments.ts';
 
 /**
- * The log consists of segment files: `log-00000001.wal` and so on. The first sector of a segment is its header, and
- * records follow:
+ * The log consists of segment files named `log-00000001.wal` and so on. Records follow the header, which occupies the first sector of each segment:
  *
  *   preamble | segment number (u53) | checksum of the number (u32) | zeros
  *
- * A segment is renamed to its final name once the header is durable. An incomplete header is therefore damage, and not a
- * torn write.
+ * A segment gets its final name only after its header is durable. An incomplete header therefore indicates corruption, not a torn write.
  */
 export const segmentHeaderBytes = sectorBytes;
 
-/** The file name of a segment whose header is not durable yet. */
+/** The temporary file name used for a segment until its header is durable. */
 export const segmentDraftName = 'log-draft.tmp';
 
 const segmentName = /^log-([0-9]{8,})\.wal$/;
@@ -31,7 +29,7 @@ export function segmentNameOf(number: number): string {
   return `log-${String(number).padStart(8, '0')}.wal`;
 }
 
-/** The segment numbers among the file names of a directory, in ascending order. */
+/** Extracts the segment numbers from a directory listing, in ascending order. */
 export function segmentNumbers(names: readonly string[]): number[] {
   return names.flatMap((name) => segmentName.exec(name)?.slice(1).map(Number) ?? []).sort((a, b) => a - b);
 }

@@ -5,19 +5,19 @@ import { SnapshotReader } from './snapshot-format.ts';
 import { SnapshotWriter } from './snapshot-writer.ts';
 import type { SnapshotPiece, StoredPiece } from './storage.ts';
 
-/** The file names of snapshots that are not complete and durable yet. */
+/** The temporary file names used for snapshots until they are complete and durable. */
 const draftNames = { taken: 'snapshot-taken.tmp', received: 'snapshot-received.tmp' } as const;
 export const snapshotDraftNames: readonly string[] = Object.values(draftNames);
 
-/** The origin of a snapshot: this node took it, or received it from the leader. */
+/** Whether a snapshot was taken by this node or received from the leader. */
 export type SnapshotOrigin = keyof typeof draftNames;
 
 const snapshotName = /^snapshot-([0-9]+)\.snap$/;
 const keptSnapshots = 2;
 
 /**
- * The snapshot files of a directory: `snapshot-<index>.snap`. A file is renamed to this name once it is complete and
- * durable. Calls must not overlap, because opening a file that is being removed would create it again.
+ * Manages the `snapshot-<index>.snap` files in a directory. A file gets its final name only after it is complete and durable. Calls must not overlap,
+ * because opening a file while it is being removed would recreate it.
  */
 export class SnapshotFiles {
   readonly #directory: Directory;
@@ -31,7 +31,10 @@ export class SnapshotFiles {
     this.#chunkBytes = chunkBytes;
   }
 
-  /** Checks the whole newest snapshot, so that a node does not start if it cannot restore its state. Null if there is none. */
+  /**
+   * Verifies the newest snapshot in full, so that a node that cannot restore its state fails to start. Returns the snapshot's metadata, or null if
+   * there is no snapshot.
+   */
   async open(names: readonly string[]): Promise<SnapshotMeta | null> {
     this.#indices = names.flatMap((name) => snapshotName.exec(name)?.slice(1).map(Number) ?? []).sort((a, b) => b - a);
     const newest = this.#indices[0];

@@ -8,13 +8,13 @@ import { checkPreamble, preambleBytes, snapshotFile, writePreamble } from './fil
 import type { SnapshotPiece } from './storage.ts';
 
 /**
- * The head of a snapshot file. The file consists of:
+ * The head of a snapshot file. The file layout is:
  *
- *   preamble | length of the head (u32) | checksum of the length (u32)
+ *   preamble | head length (u32) | checksum of the length (u32)
  *   | head: data length (u53), chunk length (u32), snapshot meta | checksum of the head (u32)
- *   | chunks of the data: checksum (u32), bytes; the last chunk may be shorter
+ *   | data chunks: checksum (u32), bytes; the last chunk may be shorter
  *
- * The checksum of a chunk includes the chunk's number, so that swapped chunks are noticed.
+ * Each chunk's checksum also covers the chunk number, so swapped chunks are detected.
  */
 export interface SnapshotHead {
   readonly snapshot: SnapshotMeta;
@@ -23,10 +23,10 @@ export interface SnapshotHead {
 }
 
 export const sumBytes = 4;
-/** The offset at which the head of a snapshot file begins. The bytes before it contain the length of the head. */
+/** The offset of the head in a snapshot file. The preceding bytes include the head's length. */
 const headLengthEnd = preambleBytes + 4 + sumBytes;
 
-/** Encodes the part of a snapshot file before the chunks. Its length does not depend on `dataBytes`. */
+/** Encodes everything in a snapshot file that precedes the chunks. The encoded length does not depend on `dataBytes`. */
 export function encodeHead({ snapshot, dataBytes, chunkBytes }: SnapshotHead): Uint8Array {
   const writer = new ByteWriter(1024);
   writePreamble(writer, snapshotFile);
@@ -40,7 +40,7 @@ export function encodeHead({ snapshot, dataBytes, chunkBytes }: SnapshotHead): U
   return bytes;
 }
 
-/** The offset of the first chunk in a snapshot file. `bytes` is the beginning of the file, with at least `headLengthEnd` bytes. */
+/** Returns the offset of the first chunk in a snapshot file. `bytes` must hold at least the first `headLengthEnd` bytes of the file. */
 function headEnd(path: string, bytes: Uint8Array): number {
   checkPreamble(snapshotFile, path, bytes);
   const sum = checksum(bytes, preambleBytes, preambleBytes + 4);
@@ -50,7 +50,7 @@ function headEnd(path: string, bytes: Uint8Array): number {
   return headLengthEnd + u32At(bytes, preambleBytes) + sumBytes;
 }
 
-/** Decodes the head of a snapshot file, which `encodeHead` has written. */
+/** Decodes a snapshot file head written by `encodeHead`. */
 function decodeHead(path: string, bytes: Uint8Array): SnapshotHead {
   const end = headEnd(path, bytes) - sumBytes;
   if (bytes.length !== end + sumBytes || u32At(bytes, end) !== checksum(bytes, headLengthEnd, end)) {
@@ -68,7 +68,9 @@ function decodeHead(path: string, bytes: Uint8Array): SnapshotHead {
   }
 }
 
-/** The number of bytes between the end of the head and a chunk. For the number after the last chunk, it is the distance to the end of the file. */
+/**
+ * Returns a chunk's byte offset relative to the end of the head. If `chunk` is one past the last chunk, this is the offset of the end of the file.
+ */
 function chunkOffset({ dataBytes, chunkBytes }: SnapshotHead, chunk: number): number {
   const before = Math.min(dataBytes, chunk * chunkBytes);
   return before + sumBytes * Math.min(chunk, chunkCount(dataBytes, chunkBytes));
@@ -78,12 +80,12 @@ function chunkCount(dataBytes: number, chunkBytes: number): number {
   return Math.ceil(dataBytes / chunkBytes);
 }
 
-/** Writes the checksum of a chunk into its first bytes. */
+/** Writes a chunk's checksum into the first bytes of the chunk. */
 export function sealChunk(bytes: Uint8Array, chunk: number): void {
   putU32(bytes, 0, numbered(checksum(bytes, sumBytes), chunk));
 }
 
-/** Checks the chunks from `first` to `end - 1`, and returns their data. `bytes` is their part of the file, from `offset` on. */
+/** Verifies chunks `first` through `end - 1` and returns their data. `bytes` holds the encoded chunks, read from the file at `offset`. */
 function decodeChunks(
   path: string,
   head: SnapshotHead,
@@ -109,7 +111,7 @@ function numbered(sum: number, chunk: number): number {
   return (sum ^ Math.imul(chunk, 0x9e3779b1)) >>> 0;
 }
 
-/** The number of bytes that `check` reads at once. */
+/** The number of bytes that `check` reads at a time. */
 const checkedAtOnceBytes = 1024 * 1024;
 
 export class SnapshotReader {
@@ -153,7 +155,7 @@ export class SnapshotReader {
     if (behind.length > 0) throw snapshotFile.damaged(this.#path, end, 'has bytes after its last chunk');
   }
 
-  /** Reads up to `maxBytes` of the snapshot's data, from `offset` on. */
+  /** Reads up to `maxBytes` of snapshot data, starting at `offset`. */
   async read(offset: number, maxBytes: number): Promise<SnapshotPiece> {
     const { dataBytes, chunkBytes } = this.#head;
     const end = Math.min(dataBytes, offset + maxBytes);

@@ -3,22 +3,19 @@ import type { SnapshotMeta } from '../protocol/messages.ts';
 import type { Directory, OpenFile } from './directory.ts';
 import { encodeHead, type SnapshotHead, sealChunk, sumBytes } from './snapshot-format.ts';
 
-/**
- * The length in bytes of the pieces in which a snapshot file is written and synced. A single sync at the end would delay the writes of the log for
- * too long.
- */
+/** A snapshot file is written and synced in batches of this many bytes. A single sync at the end would stall log writes for too long. */
 const writtenBytes = 1024 * 1024;
 
-/** Writes a snapshot file. The head of the file contains the length of the data, so the head is written last. */
+/** Writes a snapshot file. The head is written last because it contains the data length. */
 export class SnapshotWriter {
   readonly #file: OpenFile;
   readonly #snapshot: SnapshotMeta;
   readonly #chunkBytes: number;
   readonly #headBytes: number;
-  /** The chunks that are full, but not written to the file yet. */
+  /** Full chunks that have not yet been written to the file. */
   #chunks: Uint8Array[] = [];
   #writtenChunks = 0;
-  /** The chunk that is being filled. It contains `#partialBytes` bytes of data so far. */
+  /** The chunk currently being filled. It holds `#partialBytes` bytes of data. */
   #partial: Uint8Array;
   #partialBytes = 0;
 
@@ -81,7 +78,7 @@ export class SnapshotWriter {
     this.#partialBytes = 0;
   }
 
-  /** Removes all full chunks from the queue. Returns their bytes, and the offset in the file at which they belong. */
+  /** Dequeues all full chunks. Returns their file offset and their bytes. */
   #takeChunks(): [position: number, bytes: Uint8Array] {
     const position = this.#headBytes + this.#writtenChunks * (sumBytes + this.#chunkBytes);
     this.#writtenChunks += this.#chunks.length;

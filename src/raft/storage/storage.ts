@@ -5,19 +5,19 @@ import type { DurableState } from '../protocol/state.ts';
 
 /** The port for durable state: term, vote, log and snapshots. */
 export interface Storage {
-  /** Locks the storage and reads its content. Called once, before any other method. */
+  /** Locks the storage and reads its contents. Called once, before any other method. */
   open(events: StorageEvents, done: Callback<Recovered>): void;
-  /** Appends a write. Writes become durable in their order; `StorageEvents.durable` reports it. */
+  /** Appends a write. Writes become durable in order, as reported by `StorageEvents.durable`. */
   append(write: Write): void;
   /**
-   * Stores a piece of a snapshot that this node takes. Pieces come in order, and offset 0 starts a new snapshot. `done`
-   * means that the caller may reuse the bytes and, after the last piece, that the snapshot is durable. The log entries
-   * that it covers may then be deleted. The two newest snapshots are kept.
+   * Stores a piece of a snapshot taken by this node. Pieces arrive in order, and offset 0 starts a new snapshot. Once `done` is called, the caller
+   * may reuse the buffer. For the last piece, `done` also signals that the snapshot is durable, so the log entries it covers may be deleted. The two
+   * newest snapshots are kept.
    */
   saveSnapshot(piece: StoredPiece, done: Callback<void>): void;
-  /** Like `saveSnapshot`, for a snapshot from the leader. Both may be in progress at the same time. */
+  /** Like `saveSnapshot`, but for a snapshot received from the leader. The two may run concurrently. */
   receiveSnapshot(piece: StoredPiece, done: Callback<void>): void;
-  /** Reads a piece of the snapshot with this index; null if it is not stored. */
+  /** Reads a piece of the snapshot with the given index. The result is null if no such snapshot is stored. */
   readSnapshot(index: number, offset: number, maxBytes: number, done: Callback<SnapshotPiece | null>): void;
   /** Unlocks the storage. */
   close(done: Callback<void>): void;
@@ -44,10 +44,10 @@ export interface StorageEvents {
 
 export interface Recovered {
   /**
-   * The state from the disk. Its log begins after the snapshot. If the node crashed after storing a snapshot from the leader, the old log
-   * may not contain the snapshot's last entry. Then the old log is dropped.
+   * The state read from disk. Its log starts after the snapshot. If the node crashed after storing a snapshot from the leader, the old log might not
+   * contain the snapshot's last entry. In that case, the old log is discarded.
    */
   readonly durable: DurableState;
-  /** The length of an unfinished write, which was dropped from the end of the log. */
+  /** The size in bytes of the torn write that was discarded from the end of the log. */
   readonly tornBytes: number;
 }

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import { asChaosError, type Callback, failure, success } from '../../base/errors.ts';
 
-/** Runs jobs one after the other, and counts the operations in progress, so that the storage can wait for them before it closes. */
+/** Runs jobs sequentially and counts the operations in progress, so that the storage can wait for them before closing. */
 export class Work {
   readonly #jobs: (() => void)[] = [];
   #underWay = 0;
@@ -16,7 +16,7 @@ export class Work {
     };
   }
 
-  /** Runs a job after all earlier ones. `context` describes the job in the message of an unexpected error. */
+  /** Runs a job after all earlier jobs have finished. `context` describes the job in messages about unexpected errors. */
   inTurn<T>(context: string, job: () => Promise<T>, done: Callback<T>): void {
     const finish = this.begin();
     const ended = (): void => {

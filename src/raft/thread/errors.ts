@@ -1,13 +1,13 @@
 import { ChaosError } from '../../base/errors.ts';
 import { RaftError } from '../errors.ts';
 
-/** An error in a form that a message can carry. Copies of errors between threads lose their class and their fields. */
+/** An error in a form that can be sent between threads. Copying an error object directly would lose its class and fields. */
 export interface ErrorData {
   readonly code: string;
   readonly message: string;
   readonly remedy: string | undefined;
   readonly cause: unknown;
-  /** The fields that only a `RaftError` has; null for other errors. */
+  /** The fields specific to `RaftError`; null for other errors. */
   readonly request: { readonly definite: boolean; readonly position: number | null } | null;
 }
 
@@ -32,8 +32,8 @@ function isErrorData(cause: unknown): cause is ErrorData {
 }
 
 /**
- * A copy of the error's cause that can be sent to the other thread. If the cause contains something that cannot be copied, such as a function, only
- * its text is sent.
+ * Clones an error's cause so that it can be sent to the other thread. Falls back to the cause's string form if it contains something that cannot be
+ * cloned, such as a function.
  */
 function cloned(cause: unknown): unknown {
   try {

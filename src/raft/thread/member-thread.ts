@@ -1,5 +1,5 @@
 /**
- * The thread that runs a member. It gets `MemberThreadData` when it starts, and exchanges messages with `ThreadedMember` in the application's thread.
+ * The thread that runs a member. It receives `MemberThreadData` at startup and exchanges messages with `ThreadedMember` in the application thread.
  */
 import { parentPort, workerData } from 'node:worker_threads';
 import { present } from '../../base/assert.ts';
@@ -17,28 +17,31 @@ import { Outbox } from './outbox.ts';
 import { PieceStreams } from './pieces.ts';
 
 /**
- * The maximum age of `status` and `metrics` in the thread of the application, in milliseconds. After a change of the leader or of the
- * members, both are sent at once.
+ * The maximum staleness of `status` and `metrics` in the application thread, in milliseconds. Both are sent immediately after a leader or membership
+ * change.
  */
 const viewEveryMs = 20;
 /**
- * The maximum time in milliseconds for which the application's event loop may be blocked before this node gives up its leadership. The application
- * may have work that only the leader does.
+ * How long the application's event loop may be blocked before this node gives up leadership, in milliseconds. The application may have work that only
+ * runs on the leader.
  */
 const longestSleepMs = 5000;
 
 const port = present(parentPort, 'this module runs in a thread');
 const { settings, storedPosition } = workerData as MemberThreadData;
-// The collected items are sent after all microtasks of this turn of the event loop, because microtasks may add more items.
+// Flush only after all microtasks in this event loop turn have run, because they may add more items.
 const outbox = new Outbox<ToApplication>(port, (flush) => queueMicrotask(() => process.nextTick(flush)));
 const streams = new PieceStreams(outbox);
 let lastStream = 0;
 
-/** The application, which runs in another thread. It accepts all messages at once, and queues them until it can apply them. */
+/**
+ * A proxy for the application, which runs in another thread. The application accepts all messages immediately and queues them until it can apply
+ * them.
+ */
 class RemoteApplication implements Application {
   readonly #restoring = new Map<number, () => void>();
   #position = 0;
-  /** The highest position of a message that this thread has told a caller of `apply`. */
+  /** The highest message position that this thread has returned to a caller of `apply`. */
   #answered = 0;
 
   answered(position: number): void {
@@ -51,16 +54,17 @@ class RemoteApplication implements Application {
     const indices = deliveries.map(({ index }) => index);
     const payloads = deliveries.map(({ payload }) => payload);
     const message = { type: 'deliver', position: first.position, indices, payloads } as const;
-    // A caller of `apply` that already knows the position of its message is waiting for the message itself. So the message is sent without delay.
+    // If a caller of `apply` already knows its message's position, it is now waiting for the message itself, so send it without delay.
     if (this.#answered > this.#position) outbox.add(message);
     else outbox.addCalmly(message);
     this.#position = first.position + deliveries.length - 1;
     return deliveries.length;
   }
 
-  /** Asks the application for a snapshot. The application takes it after the messages that it has got so far, and before all others. */
+  /** Requests a snapshot from the application. The snapshot covers exactly the messages delivered so far. */
   snapshot(): AsyncIterable<Uint8Array> | null {
-    // The state machine has loaded its state from its own disk. That state contains later messages, so it is no snapshot at the present position.
+    // The state machine loaded its state from its own disk. That state includes later messages, so it cannot serve as a snapshot at the current
+    // position.
     if (this.#position < storedPosition) return null;
     const stream = ++lastStream;
     outbox.add({ type: 'snapshot', stream });
@@ -89,8 +93,8 @@ class RemoteApplication implements Application {
 
 let viewTimer: NodeJS.Timeout | null = null;
 /**
- * Whether the last status that the application got contains the id of the cluster's log. After its first read, the application compares this id with
- * the one in its database.
+ * Whether the last status sent to the application included the cluster's log id. After its first read, the application compares this id with the one
+ * in its database.
  */
 let hasShownLogId = false;
 
@@ -169,7 +173,7 @@ function call({ call, method, parameters }: ToMember & { readonly type: 'call' }
   );
 }
 
-/** The time at which the application was asked whether its event loop is blocked; null if it has answered since. */
+/** When the outstanding liveness probe was sent to the application's event loop; null if no probe is outstanding. */
 let askedMs: number | null = null;
 
 setInterval(() => {

@@ -7,36 +7,36 @@ import type { NoticeCode } from '../notices.ts';
 import type { ErrorData } from './errors.ts';
 import type { PieceMessage } from './pieces.ts';
 
-/** The data that a member's thread starts with. */
+/** The startup data for a member thread. */
 export interface MemberThreadData {
   readonly settings: CheckedConfig;
-  /** The position of the last message that the state machine has on its own disk; 0 if there is none. */
+  /** The position of the last message that the state machine has persisted to its own disk; 0 if there is none. */
   readonly storedPosition: number;
 }
 
 /** The names of the member's methods that return a promise. */
 export type Method = 'start' | 'ask' | 'read' | 'backup' | 'transferLeadership' | 'changeMembership' | 'stop';
 
-/** A message from the application to the thread of its member. */
+/** A message from the application to its member thread. */
 export type ToMember =
   | PieceMessage
-  /** Broadcasts without a stamp. They are the most frequent calls, so many of them share a message. */
+  /** A batch of unstamped broadcasts. These are the most frequent calls, so many of them share one message. */
   | { readonly type: 'broadcast'; readonly calls: number[]; readonly timeoutsMs: number[]; payloads: Uint8Array[] }
   | { readonly type: 'call'; readonly call: number; readonly method: Method; readonly parameters: readonly unknown[] }
-  /** The application has restored the snapshot that came as this stream. */
+  /** The application has restored the snapshot sent on `stream`. */
   | { readonly type: 'restored'; readonly stream: number }
   | { readonly type: 'certificates'; readonly tls: TlsOptions }
   | { readonly type: 'no-certificates'; readonly error: ErrorData }
   | { readonly type: 'awake' };
 
-/** A message from the thread of a member to its application. Messages are sent in the order of the events. */
+/** A message from a member thread to its application. Messages are sent in the order in which the events occurred. */
 export type ToApplication =
   | PieceMessage
-  /** Messages at successive positions from `position` on, with their indices in the log. */
+  /** Messages at consecutive positions starting at `position`, along with their log indices. */
   | { readonly type: 'deliver'; readonly position: number; readonly indices: readonly number[]; payloads: Uint8Array[] }
   | { readonly type: 'restore'; readonly position: number; readonly stream: number }
   | { readonly type: 'snapshot'; readonly stream: number }
-  /** The places of requests: for each call its index in the log and its position. */
+  /** The places assigned to requests. `places` holds two numbers per call: the log index and the position. */
   | { readonly type: 'placed'; readonly calls: number[]; readonly places: number[] }
   | { readonly type: 'done'; readonly call: number; readonly result: unknown }
   | { readonly type: 'refused'; readonly call: number; readonly error: ErrorData }
@@ -48,9 +48,9 @@ export type ToApplication =
   | { readonly type: 'view'; readonly view: View }
   | { readonly type: 'are-you-awake' };
 
-/** The state of the member for `status` and `metrics`, which cannot wait for the other thread. */
+/** A copy of the member's state for `status` and `metrics`, which cannot wait for the other thread. */
 export interface View {
-  /** The status of the node; null if the node does not run. */
+  /** The node's status; null if the node is not running. */
   readonly status: ReturnType<MemberPort['status']> | null;
   readonly metrics: MemberMetrics;
 }

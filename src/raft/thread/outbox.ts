@@ -4,8 +4,8 @@ import { lengthOf } from '../../base/bytes.ts';
 const calmMs = 5;
 
 /**
- * Sends items to the other thread in order. All items of one turn of the event loop are sent in one message, because each message wakes the other
- * thread. The `payloads` of an item share one buffer, because a message with many buffers is expensive.
+ * Sends items to the other thread in order. All items added in one event loop turn are batched into a single message, because every message wakes the
+ * other thread. An item's `payloads` are packed into one buffer, because a message with many buffers is expensive to send.
  */
 export class Outbox<Item extends object> {
   readonly #port: Pick<MessagePort | Worker, 'postMessage'>;
@@ -21,12 +21,12 @@ export class Outbox<Item extends object> {
     this.#atEndOfTurn = atEndOfTurn;
   }
 
-  /** The last item that was added and is not sent yet. More data may still be added to it. */
+  /** The most recently added item, if it has not been sent yet. Callers may still append data to it. */
   get last(): Item | undefined {
     return this.#items.at(-1);
   }
 
-  /** Adds an item, which is sent at the end of this turn of the event loop. `buffers` belong to the other thread afterwards. */
+  /** Adds an item to be sent at the end of this event loop turn. Ownership of `buffers` is transferred to the other thread. */
   add(item: Item, ...buffers: readonly ArrayBuffer[]): void {
     this.#items.push(item);
     this.#buffers.push(...buffers);
@@ -35,7 +35,7 @@ export class Outbox<Item extends object> {
     this.#atEndOfTurn(() => this.#flush());
   }
 
-  /** Adds an item that nobody waits for. It is sent together with the next urgent item, or 5 ms after the previous message. */
+  /** Adds a non-urgent item. It is sent with the next urgent item or 5 ms after the previous message, whichever comes first. */
   addCalmly(item: Item): void {
     const restMs = this.#sentMs + calmMs - performance.now();
     if (restMs <= 0) {
@@ -67,7 +67,7 @@ function hasPayloads(item: object): item is WithPayloads {
   return 'payloads' in item;
 }
 
-/** Copies the payloads of an item into one buffer. */
+/** Copies an item's payloads into a single buffer. */
 function pack(item: WithPayloads): ArrayBuffer {
   const buffer = new ArrayBuffer(lengthOf(item.payloads));
   let end = 0;

@@ -4,14 +4,14 @@ import type { SnapshotPiece } from '../storage/storage.ts';
 import { dataOfError, type ErrorData, errorOfData } from './errors.ts';
 import type { Outbox } from './outbox.ts';
 
-/** The messages that move snapshots between threads. The receiver asks for each piece, so that only one is in memory. */
+/** The messages that transfer snapshots between threads. The receiver requests each piece, so only one piece is in memory at a time. */
 export type PieceMessage =
   | { readonly type: 'next-piece'; readonly stream: number }
   | { readonly type: 'no-more-pieces'; readonly stream: number }
   | { readonly type: 'piece'; readonly stream: number; readonly piece: SnapshotPiece }
   | { readonly type: 'failed-piece'; readonly stream: number; readonly error: ErrorData };
 
-/** The length in bytes to which short pieces of a snapshot are joined before they are sent to the other thread. */
+/** Small snapshot pieces are coalesced until they reach this many bytes before they are sent to the other thread. */
 const pieceBytes = 1024 * 1024;
 
 interface Waiter {
@@ -19,7 +19,7 @@ interface Waiter {
   readonly reject: (error: Error) => void;
 }
 
-/** Sends snapshots to the other thread, and receives snapshots from it, piece by piece. */
+/** Streams snapshots to and from the other thread, one piece at a time. */
 export class PieceStreams {
   readonly #outbox: Pick<Outbox<PieceMessage>, 'add'>;
   readonly #offered = new Map<number, AsyncIterator<Uint8Array>>();
@@ -29,12 +29,12 @@ export class PieceStreams {
     this.#outbox = outbox;
   }
 
-  /** Makes a snapshot available to the other thread, which reads it by calling `take` with the same number `stream`. */
+  /** Makes a snapshot available to the other thread, which reads it by calling `take` with the same `stream` number. */
   offer(stream: number, pieces: AsyncIterable<Uint8Array>): void {
     this.#offered.set(stream, pieces[Symbol.asyncIterator]());
   }
 
-  /** The pieces of the snapshot that the other thread has offered under the number `stream`. */
+  /** Yields the pieces of the snapshot that the other thread offered under this `stream` number. */
   async *take(stream: number): AsyncGenerator<Uint8Array> {
     let isOver = false;
     try {
@@ -78,7 +78,7 @@ export class PieceStreams {
         const next = await pieces.next();
         last = next.done === true;
         if (next.done === true) break;
-        // The piece is copied, because the application may use its buffer again for the next piece.
+        // Copy the piece, because the application may reuse its buffer for the next one.
         gathered.push(new Uint8Array(next.value));
         length += next.value.length;
       }

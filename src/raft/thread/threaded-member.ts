@@ -36,8 +36,8 @@ const beforeStart: View = {
 };
 
 /**
- * A member that has a thread of its own for the protocol, the log, the connections and the timers. So none of them waits for the event loop of the
- * application. The state machine and the callers stay in the application's thread.
+ * A member that runs the protocol, log, connections and timers in a dedicated thread, so that the application's event loop cannot block them. The
+ * state machine and the callers remain in the application thread.
  */
 export class ThreadedMember implements MemberPort {
   readonly #settings: CheckedConfig;
@@ -51,9 +51,9 @@ export class ThreadedMember implements MemberPort {
   #lastCall = 0;
   #thread: Worker | null = null;
   #view = beforeStart;
-  /** The position of the last message that the member's thread has sent to this one. */
+  /** The position of the last message received from the member thread. */
   #received = 0;
-  /** The error with which further calls fail. Null until the node has stopped. */
+  /** The error that all further calls fail with; null until the node has stopped. */
   #ended: RaftError | null = null;
 
   constructor(settings: CheckedConfig, clock: Clock, application: LocalApplication<unknown>, events: MemberEvents) {
@@ -139,7 +139,7 @@ export class ThreadedMember implements MemberPort {
     if (thread !== null) {
       const stop = (call: number) => this.#outbox.add({ type: 'call', call, method: 'stop', parameters: [handOver] });
       await this.#answerTo(stop).catch((error: unknown) => {
-        // The disk does not answer. The member's thread ends as soon as the disk does, and must not keep the process running until then.
+        // The disk is hung. The member thread will exit as soon as the disk responds, but must not keep the process alive in the meantime.
         if (error instanceof ChaosError && error.code === 'hanging-disk') {
           thread.unref();
           throw error;
@@ -152,7 +152,7 @@ export class ThreadedMember implements MemberPort {
 
   #newThread(data: MemberThreadData): Worker {
     const module = new URL(builtModule(new URL(threadModule, import.meta.url).href));
-    // The member's thread does not need the options of the program, such as loaders.
+    // The member thread does not need the program's command-line options, such as loaders.
     const thread = new Worker(module, { workerData: data, execArgv: [] });
     thread.on('message', (messages: readonly ToApplication[]) => {
       for (const message of messages) this.#take(message);
@@ -246,7 +246,7 @@ export class ThreadedMember implements MemberPort {
   }
 
   /**
-   * Answers a request with its index and position in the log. Before that, the application must apply all messages that came before this answer,
+   * Resolves a request with its log index and position. First waits for the application to apply all messages that arrived before this answer,
    * because the caller expects to see their effects.
    */
   #placed(call: number, place: Place): void {
@@ -259,7 +259,7 @@ export class ThreadedMember implements MemberPort {
     const leftMs = Math.max(0, taken.endMs - nowMs(this.#clock));
     this.#application.applied(this.#received, leftMs).then(
       () => taken.resolve(place),
-      // The request has been committed, although the application has not applied it. So the error must not say that the request has no effect.
+      // The request is committed even though the application has not applied it, so the error must not claim that it had no effect.
       (error: RaftError) => taken.reject(error.indefinite()),
     );
   }
@@ -293,7 +293,7 @@ export class ThreadedMember implements MemberPort {
     this.#calls.clear();
   }
 
-  /** Runs `act`, which calls the application. If `act` throws, the node fails. */
+  /** Runs `act`, which calls into the application. If `act` throws, the node fails. */
   #guarded(act: () => void): void {
     if (this.#ended !== null) return;
     try {

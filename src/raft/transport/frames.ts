@@ -8,34 +8,34 @@ import { type Codec, constant, flag, list, oneOf, optional, text, u53 } from '..
 import type { Message, NodeId } from '../protocol/messages.ts';
 import type { Greeting } from './roster.ts';
 
-/** The newest version of the protocol between peers. Each change of a frame or message needs a new version. */
+/** The newest version of the peer protocol. Any change to a frame or message requires a new version. */
 export const newestVersion = 2;
-/** The oldest version that this program understands. A cluster can be upgraded, and downgraded, one node after the other. */
+/** The oldest protocol version that this program understands. This allows a cluster to be upgraded or downgraded one node at a time. */
 export const oldestVersion = newestVersion - 1;
 
 /**
- * A frame between peers:
+ * A frame exchanged between peers:
  *
- *   length of the body (u32) | checksum of the body (u32) | body: kind (u8), content
+ *   body length (u32) | body checksum (u32) | body: kind (u8), content
  *
- * The connecting node sends `hello` and, after the first `pong`, messages. It also sends a `ping` every 250 ms. The other
- * node sends only answers: a `pong` for each `hello` and `ping`, which also tells it the directories of the members, or
- * `refused` before it closes the connection. Missing answers reveal a dead connection.
+ * The connecting node sends `hello`, waits for the first `pong`, and then sends messages. It also sends a `ping` every 250 ms. The accepting node
+ * only replies. It answers each `hello` and `ping` with a `pong`, which carries the members' directory ids, or it sends `refused` and closes the
+ * connection. Missing replies indicate a dead connection.
  *
- * The version in `hello` holds for the whole connection. The first answer is `understands`, also to a version that is too
- * new for the receiver: the other node then greets it again in an older one. These two frames must begin with the same
- * fields in all versions. Programs of version 1 do not send `understands`, but close the connection.
+ * The version in `hello` applies to the whole connection. The first reply is `understands`, even if the version is too new for the accepting node. In
+ * that case, the connecting node sends a new `hello` with an older version. `hello` and `understands` must start with the same fields in all
+ * versions. Version 1 programs close the connection instead of sending `understands`.
  */
 export type Frame =
   | ({ readonly kind: 'hello'; readonly version: number } & Greeting)
   | { readonly kind: 'message'; readonly number: number; readonly message: Message }
   | { readonly kind: 'ping' }
   | ({ readonly kind: 'pong' } & KnownDirectories)
-  /** `isRemoved`: the receiver of this frame is no longer a member. */
+  /** `isRemoved` is true if the receiver of this frame is no longer a member. */
   | { readonly kind: 'refused'; readonly reason: string; readonly isRemoved: boolean }
   | { readonly kind: 'understands'; readonly newest: number };
 
-/** The directory id of a node, and those of the members that it has met. */
+/** The directory ids of a node and of the members it has met. */
 export interface KnownDirectories {
   readonly directoryId: number;
   readonly ofOthers: ReadonlyMap<NodeId, number>;
@@ -51,8 +51,7 @@ const u32: Codec<number> = {
 
 const toDirectoryId = optional(u53);
 /**
- * The codec for messages in version 1 of the protocol. That version has no log entry of the kind `beginning`. A node with that version gets a no-op
- * instead, which has the same effect.
+ * The message codec for protocol version 1, which has no `beginning` log entry. A version 1 node is sent a no-op instead, which has the same effect.
  */
 const withoutBeginning: Codec<Message> = {
   ...message,
@@ -63,7 +62,7 @@ const withoutBeginning: Codec<Message> = {
   },
 };
 
-/** The codec for the frames of a version of the protocol. Fields that this version does not have get a constant value. */
+/** Returns the frame codec for a protocol version. Fields that do not exist in that version decode to a constant. */
 function codecOf(version: number): Codec<Frame> {
   const isFirst = version < 2;
   const startIds = isFirst ? constant([]) : list(u53);
@@ -106,7 +105,7 @@ function frameCodec(version: number): Codec<Frame> {
 
 const frameWriter = new ByteWriter(64 * 1024);
 
-/** Encodes a frame in the given version of the protocol. */
+/** Encodes a frame in the given protocol version. */
 export function encodeFrame(frame: Frame, version = newestVersion): Uint8Array {
   const writer = frameWriter.clear().u32(0).u32(0);
   frameCodec(frame.kind === 'hello' ? frame.version : version).write(writer, frame);
@@ -116,25 +115,25 @@ export function encodeFrame(frame: Frame, version = newestVersion): Uint8Array {
   return bytes;
 }
 
-/** Converts an encoded frame from one version of the protocol to another. */
+/** Converts an encoded frame from one protocol version to another. */
 export function translated(frame: Uint8Array, from: number, to: number): Uint8Array {
   return encodeFrame(decodeFrame(frame, 0, frame.length, from), to);
 }
 
 /**
- * Finds the frames in a stream of pieces. After each `push`, call `next` until it returns null. A broken or too long frame
- * throws `malformed`, a greeting of a later version `newer-version`, and the rest of the stream is unusable.
+ * Extracts frames from a byte stream that arrives in pieces. After each `push`, call `next` until it returns null. `next` throws `malformed` for a
+ * corrupt or oversized frame, and `newer-version` for a greeting in a newer protocol version. After either error, the rest of the stream is unusable.
  *
- * Frames contain views of the pieces. Only a frame that spans several pieces is copied.
+ * Frames hold views into the pieces. A frame is copied only if it spans several pieces.
  */
 export class FrameReader {
-  /** The length limit of a frame's body. It may change between frames. */
+  /** The maximum length of a frame body. It may be changed between frames. */
   maxBodyBytes: number;
-  /** The version of the protocol on this connection. Frames do not contain it, except for greetings. */
+  /** The protocol version used on this connection. Greetings are the only frames that carry their own version. */
   version = newestVersion;
   #piece: Uint8Array = nothing;
   #at = 0;
-  /** The beginning of a frame that spans several pieces. The first `#begunBytes` bytes of the buffer are filled. */
+  /** Buffers the start of a frame that spans several pieces. Only the first `#begunBytes` bytes are valid. */
   #begun: Uint8Array = nothing;
   #begunBytes = 0;
 
@@ -148,7 +147,7 @@ export class FrameReader {
     this.#at = 0;
   }
 
-  /** The next complete frame; null if more bytes are needed. */
+  /** Returns the next complete frame, or null if more bytes are needed. */
   next(): Frame | null {
     if (this.#begunBytes > 0) return this.#nextInPieces();
     const [bytes, start] = [this.#piece, this.#at];
@@ -175,7 +174,7 @@ export class FrameReader {
     return decodeFrame(bytes, 0, length, this.version);
   }
 
-  /** Moves the rest of the piece to the buffer `#begun`, which then contains at most `length` bytes. */
+  /** Moves the remaining bytes of the current piece into `#begun`, stopping once `#begun` holds `length` bytes. */
   #keepRest(length: number): void {
     const rest = this.#piece.subarray(this.#at, this.#at + length - this.#begunBytes);
     const bytes = this.#begunBytes + rest.length;
@@ -197,8 +196,7 @@ export class FrameReader {
 }
 
 /**
- * The maximum ratio between the length of the buffer for a frame and the bytes that have arrived. So a frame with a false length cannot claim much
- * memory.
+ * The maximum ratio of a frame's buffer size to the bytes received so far. This keeps a frame with a bogus length from causing a large allocation.
  */
 const mostRoom = 8;
 

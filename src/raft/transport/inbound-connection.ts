@@ -9,21 +9,21 @@ import { type Greeting, shownName } from './roster.ts';
 
 export interface InboundEvents {
   /**
-   * Decides after the greeting of another node whether that node is accepted. If this returns no refusal, call `accept` once the node may send
-   * messages.
+   * Decides whether to accept a node that has sent its greeting. If this method returns no refusal, the implementation must call `accept` once the
+   * node is allowed to send messages.
    */
   introduced(greeting: Greeting, connection: InboundConnection): Refusal | null;
   received(frame: Frame & { kind: 'message' }, connection: InboundConnection): void;
-  /** Returns the directory ids of this node and the members. The answers to greetings and pings contain them. */
+  /** Returns the directory ids of this node and the other members, for inclusion in replies to greetings and pings. */
   directories(): KnownDirectories;
   noticed(what: string, code: NoticeCode): void;
-  /** Handles the end of the connection, whichever side closed it. */
+  /** Called when the connection closes, regardless of which side closed it. */
   ended(connection: InboundConnection): void;
 }
 
 const understood: Frame = { kind: 'understands', newest: newestVersion };
 
-/** A connection that another node has opened. A broken or unexpected frame closes it. */
+/** A connection opened by another node. It is closed on a malformed or unexpected frame. */
 export class InboundConnection {
   readonly #connection: Connection;
   readonly #events: InboundEvents;
@@ -50,12 +50,12 @@ export class InboundConnection {
     return this.#connection.remoteHost ?? 'an unknown host';
   }
 
-  /** The other node; null until it has introduced itself. */
+  /** The remote node's id; null until that node has introduced itself. */
   get from(): NodeId | null {
     return this.#from;
   }
 
-  /** The version of the protocol in which the other node has introduced itself. */
+  /** The protocol version that the remote node used in its greeting. */
   get version(): number {
     return this.#reader.version;
   }
@@ -72,7 +72,7 @@ export class InboundConnection {
     this.#answer();
   }
 
-  /** Sends the reason to the other node, and closes the connection. */
+  /** Sends the refusal reason to the other node and closes the connection. */
   refuse({ code, who }: Refusal): void {
     this.#write({ kind: 'refused', reason: who, isRemoved: code === 'former-member' });
     this.close();
@@ -113,8 +113,8 @@ export class InboundConnection {
     }
     const { kind, version, ...greeting } = frame;
     this.#reader.version = version;
-    // The other node learns which versions this program understands, even if it is refused afterwards. Without this answer, it would take this
-    // program for one of version 1.
+    // Tell the other node which versions this program understands, even if the node is about to be refused. Otherwise, it would assume that this
+    // program only speaks version 1.
     if (version > 1) this.#write(understood);
     const refusal = this.#foreignCertificate(frame.from) ?? this.#events.introduced(greeting, this);
     if (refusal !== null) {

@@ -1,48 +1,48 @@
 import type { Timing } from '../timers.ts';
 
-// Limits for the connections between peers. They keep a faulty or hostile peer from blocking a node or using up its memory.
+// Limits on peer connections. They keep a faulty or hostile peer from blocking a node or exhausting its memory.
 
 const KiB = 1024;
 const MiB = 1024 * KiB;
 
-/** The maximum length of a frame's body. */
+/** The maximum length of a frame body. */
 export const maxFrameBytes = 16 * MiB;
 /** The maximum length of the first frame on a connection. */
 export const maxGreetingBytes = 8 * KiB;
-/** The maximum length of an answer to a greeting or a ping. It contains the directory ids of all members. */
+/** The maximum length of a reply to a greeting or ping. Such a reply contains the directory ids of all members. */
 export const maxAnswerBytes = MiB;
 
-/** The maximum total length of the frames that wait for one peer. Further messages are dropped. */
+/** The maximum total size of the frames queued for one peer. Further messages are dropped. */
 export const maxWaitingBytes = 8 * MiB;
-/** The maximum length of answers that a peer has not read. Beyond that, its connection is closed. */
+/** The maximum total size of the replies that a peer may leave unread before its connection is closed. */
 export const maxUnreadAnswerBytes = 64 * KiB;
 
-/** The maximum number of connections that have not introduced themselves. Beyond that, the host with the most of them loses its oldest one. */
-export const maxUnidentified = 256;
-/** The maximum number of nodes that this node remembers although they are not members. Beyond that, the oldest one is forgotten. */
-export const maxUnknownNodes = 16;
 /**
- * The maximum number of directory ids that other nodes have claimed without a proof, and that this node remembers. Beyond that, the oldest one is
- * forgotten.
+ * The maximum number of connections that have not yet sent a greeting. Above this limit, the oldest one from the host with the most such connections
+ * is closed.
  */
+export const maxUnidentified = 256;
+/** The maximum number of non-members that this node remembers. Above this limit, the oldest is evicted. */
+export const maxUnknownNodes = 16;
+/** The maximum number of unverified directory ids that this node remembers for other nodes. Above this limit, the oldest is evicted. */
 export const maxClaims = 256;
 
 export const greetingTimeoutMs = 5000;
 export const pingIntervalMs = 250;
-/** The time without a connection to a peer after which a notice reports it, in milliseconds. Most restarts take less. */
+/** How long a peer may be disconnected before a notice is issued, in milliseconds. Most restarts finish sooner. */
 export const outageMs = 5000;
 
 export interface LinkTimeouts {
   /**
-   * The maximum time to connect to a peer, without the look-up of its name. It is short because the kernel repeats lost packets ever more
-   * slowly, and a new connection does not.
+   * The timeout for connecting to a peer, excluding name resolution. It is short because the kernel backs off when retransmitting lost packets,
+   * whereas a new connection starts without backoff.
    */
   readonly connectMs: number;
-  /** The time without an answer after which a connection is closed. */
+  /** How long a connection may go without a reply before it is closed. */
   readonly silenceMs: number;
 }
 
-/** The time-outs of the connections between peers. They follow the election time-outs, because these say how far apart and how slow the nodes are. */
+/** Derives the peer connection timeouts from the election timeouts, which reflect how far apart and how slow the nodes are. */
 export function linkTimeouts([shortestMs, longestMs]: Timing['electionTimeoutMs']): LinkTimeouts {
   const maxMs = 10_000;
   return {
@@ -50,20 +50,14 @@ export function linkTimeouts([shortestMs, longestMs]: Timing['electionTimeoutMs'
     silenceMs: Math.min(maxMs, Math.max(1000, shortestMs)),
   };
 }
-/**
- * The time in milliseconds after a greeting during which this node refuses greetings from earlier starts of the same node. Such greetings were
- * delayed.
- */
+/** How long after a greeting this node refuses delayed greetings from earlier starts of the same node, in milliseconds. */
 export const earlierLifeMs = 5000;
-/** The maximum time to send the waiting messages to a peer that was removed from the members, in milliseconds. */
+/** The time allowed for sending queued messages to a peer that was removed from the cluster, in milliseconds. */
 export const farewellTimeoutMs = 2000;
 
-/** The delay in milliseconds before the next attempt to connect to a peer. It doubles after each failure. */
+/** The initial delay before reconnecting to a peer, in milliseconds. The delay doubles after each failure. */
 export const reconnectDelayMs = 100;
-/**
- * The maximum delay in milliseconds between attempts to connect, if the peer does not answer. It is short, so that nodes reconnect soon after a
- * partition.
- */
+/** The maximum reconnect delay for an unresponsive peer, in milliseconds. It is short so that nodes reconnect quickly after a partition heals. */
 export const maxReconnectDelayMs = 400;
-/** The maximum delay in milliseconds between attempts to connect, if the peer has refused this node. */
+/** The maximum reconnect delay for a peer that has refused this node, in milliseconds. */
 export const maxRefusedDelayMs = 5000;

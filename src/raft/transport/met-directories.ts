@@ -5,40 +5,39 @@ import type { NodeId } from '../protocol/messages.ts';
 import { maxClaims } from './limits.ts';
 import { type Greeting, type Introduction, shownName } from './roster.ts';
 
-/** Durable memory of directory ids. Each directory gets a random id when it is created. */
+/** Durable storage for directory ids. Each directory is assigned a random id when it is created. */
 export interface DirectoryMemory extends Partial<KnownCluster> {
   readonly ownId: number;
-  /** The random ids of this node's last starts, this one last. Without them, other nodes cannot distinguish its directory from a copy. */
+  /**
+   * The random ids of this node's most recent starts, ending with the current one. Without them, other nodes cannot distinguish this node's directory
+   * from a copy.
+   */
   readonly startIds?: readonly number[];
-  /** Replaces the stored knowledge of the cluster, durably. */
+  /** Durably replaces the stored information about the cluster. */
   remember(cluster: KnownCluster, done: Callback<void>): void;
 }
 
-/** The ids in a greeting by which the receiver recognizes the sender's directory and log. */
+/** The ids in a greeting that identify the sender's directory and log to the receiver. */
 type Identity = Omit<Greeting, keyof Introduction>;
 
 /**
- * Recognizes members by the ids of their directories, starts and logs:
+ * Identifies members by their directory, start and log ids. This detects three cases:
  * - A member with a new directory has lost its votes and log entries, or belongs to another cluster.
- * - A directory that does not know the last start of its node is a copy or an old backup. It lacks what the node has
- *   promised since.
- * - Two clusters may have the same names and addresses. Their logs have different ids.
+ * - A directory with no record of its node's latest start is a copy or an old backup. It lacks the promises that the node has made since.
+ * - Two clusters may use the same names and addresses, but their logs have different ids.
  *
- * Such nodes are refused for good, because a majority could otherwise lose acknowledged messages.
+ * Such nodes are refused permanently, because a majority could otherwise lose acknowledged messages.
  *
- * The ids also separate members from outsiders. A node sends its id only to the addresses of members, and members pass it on
- * to each other. So a greeting that contains the receiver's id comes from a member, or from somebody who reads their traffic.
+ * The ids also distinguish members from outsiders. A node sends its id only to members' addresses, and members share it only with each other. A
+ * greeting that contains the receiver's id must therefore come from a member, or from someone eavesdropping on member traffic.
  */
 export class MetDirectories {
   readonly #memory: DirectoryMemory;
-  /** The number of starts of this node, including this one. */
+  /** The number of times this node has started, including the current start. */
   readonly #boot: number;
   readonly #startIds: readonly number[];
   #cluster: KnownCluster;
-  /**
-   * The directory ids that nodes have claimed to have, without a proof. This node has not met these nodes, and uses the ids only in greetings to
-   * them.
-   */
+  /** Unverified directory ids claimed by nodes that this node has not met. Each id is used only in greetings to the node that claimed it. */
   readonly #claimed = new Map<NodeId, number>();
 
   constructor(memory: DirectoryMemory, boot: number) {
@@ -53,12 +52,12 @@ export class MetDirectories {
     return this.#memory.ownId;
   }
 
-  /** The id of the cluster's log; null while this node has committed nothing. */
+  /** The cluster's log id; null until this node has committed an entry. */
   get logId(): number | null {
     return this.#cluster.logId;
   }
 
-  /** The ids of directories, starts and logs for this node's greeting to another node. */
+  /** Returns the directory, start and log ids to include in a greeting to node `id`. */
   identityFor(id: NodeId): Identity {
     return {
       directoryId: this.ownId,
@@ -69,7 +68,7 @@ export class MetDirectories {
     };
   }
 
-  /** A refusal if the other node has another directory than this node remembers. */
+  /** Returns a refusal if the other node's directory id differs from the one that this node remembers. */
   refusalOf(id: NodeId, directoryId: number): Refusal | null {
     const met = this.#cluster.met.get(id);
     if (met === undefined || met.directoryId === directoryId) return null;
@@ -77,14 +76,14 @@ export class MetDirectories {
     return { code: 'other-directory', who };
   }
 
-  /** A refusal if the sender of the greeting remembers another directory of this node. */
+  /** Returns a refusal if the greeting's sender remembers a different directory id for this node. */
   refusalOfKnowing({ from, to, toDirectoryId }: Greeting): Refusal | null {
     if (toDirectoryId === null || toDirectoryId === this.ownId) return null;
     const who = `${shownName(from)}, which knows ${shownName(to)} with another directory: if that is lost, let ${shownName(to)} join under a new name`;
     return { code: 'other-directory', who };
   }
 
-  /** A refusal if the directory of one of both nodes is a copy or an old backup. */
+  /** Returns a refusal if either node's directory is a copy or an old backup. */
   refusalOfCopy({ from, to, boot, startIds, toStart }: Greeting): Refusal | null {
     const [sender, own] = [shownName(from), shownName(to)];
     const rejoin = (name: string) => `let ${name} join under a new name, on an empty directory`;
@@ -99,7 +98,7 @@ export class MetDirectories {
     return null;
   }
 
-  /** A refusal if the other node belongs to another log than this node. `logId` is null if the other node belongs to no log yet. */
+  /** Returns a refusal if the other node is bound to a different log than this node. `logId` is null if the other node is not bound to a log yet. */
   refusalOfLog({ from, logId }: Pick<Greeting, 'from' | 'logId'>): Refusal | null {
     if (logId === null || this.logId === null || logId === this.logId) return null;
     const who = `${shownName(from)} of another cluster with the same names, whose log has another beginning: keep one of them, and let the nodes of the other join it under new names`;
@@ -110,25 +109,25 @@ export class MetDirectories {
     return this.#cluster.met.has(id);
   }
 
-  /** Whether the last start of the other node that this node has met is the one with the number `boot`. */
+  /** Whether `boot` is the number of the latest start that this node has recorded for node `id`. */
   hasMetStart(id: NodeId, boot: number): boolean {
     return this.#cluster.met.get(id)?.start?.count === boot;
   }
 
   /**
-   * Whether the greeting proves that its sender is a member: it contains the id of this node's directory, or this node has met the sender before.
-   * Call `refusalOf` first, which checks the sender's own directory id.
+   * Whether the greeting proves that its sender is a member. It does if it contains this node's directory id, or if this node has met the sender
+   * before. Call `refusalOf` first to check the sender's own directory id.
    */
   isProved({ from, toDirectoryId }: Greeting): boolean {
     return toDirectoryId === this.ownId || this.hasMet(from);
   }
 
-  /** The id of a node's directory, for greetings to that node. It may be an id that the node has only claimed to have. */
+  /** Returns the directory id to use in greetings to a node. The id may be an unverified claim by that node. */
   idOf(id: NodeId): number | null {
     return this.#cluster.met.get(id)?.directoryId ?? this.#claimed.get(id) ?? null;
   }
 
-  /** Remembers the directory id that a node claims to have. Returns whether the id is new. */
+  /** Records the directory id that a node claims to have. Returns whether the id is new. */
   noteClaim(id: NodeId, directoryId: number): boolean {
     if (this.idOf(id) === directoryId) return false;
     this.#claimed.delete(id);
@@ -140,7 +139,7 @@ export class MetDirectories {
     return true;
   }
 
-  /** The directory ids of those nodes in `ids` that this node has met. */
+  /** Returns the directory ids of the nodes in `ids` that this node has met. */
   metOf(ids: Iterable<NodeId>): ReadonlyMap<NodeId, number> {
     const met = new Map<NodeId, number>();
     for (const id of ids) {
@@ -150,7 +149,7 @@ export class MetDirectories {
     return met;
   }
 
-  /** Remembers members for good. `done` is called once they are stored durably. If that fails, the members that are new are forgotten. */
+  /** Records members permanently and calls `done` once they are durable. If the write fails, the newly added members are forgotten. */
   meet(members: ReadonlyMap<NodeId, MetNode>, done: Callback<void>): void {
     const known = this.#cluster.met;
     for (const id of members.keys()) this.#claimed.delete(id);
@@ -165,15 +164,15 @@ export class MetDirectories {
   }
 
   /**
-   * Remembers the last start of a member that this node has met. `done` is called once that is durable. If the start was known before,
-   * `done` is not called.
+   * Records the latest start of a member that this node has met, and calls `done` once the record is durable. `done` is not called if the start was
+   * already known.
    */
   noteStart(id: NodeId, start: NodeStart, done: Callback<void>): void {
     const met = this.#cluster.met.get(id);
     if (met !== undefined && met.start?.id !== start.id) this.meet(new Map([[id, { ...met, start }]]), done);
   }
 
-  /** Remembers the log of the cluster for good. */
+  /** Permanently records the cluster's log id. */
   joinLog(logId: number, done: Callback<void>): void {
     this.#cluster = { ...this.#cluster, logId };
     this.#memory.remember(this.#cluster, done);
@@ -181,8 +180,8 @@ export class MetDirectories {
 }
 
 /**
- * Whether `start` may be a start of a node that has been started `boot` times and has these last `startIds`. Starts before the last ones
- * are accepted without a check of their id.
+ * Whether `start` is consistent with a node that has started `boot` times and whose most recent start ids are `startIds`. A start too old to appear
+ * in `startIds` is accepted without checking its id.
  */
 function mayKnow(boot: number, startIds: readonly number[], start: NodeStart | null): boolean {
   if (start === null || startIds.length === 0) return boot >= (start?.count ?? 0);

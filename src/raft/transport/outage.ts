@@ -5,7 +5,7 @@ import { outageMs } from './limits.ts';
 
 /** The reason why this node has no connection to a peer. */
 export interface Trouble {
-  /** A sentence about this node, without its subject, such as "cannot reach n2 at 10.0.0.2:7000: nothing listens there". */
+  /** A sentence about this node with the subject omitted, such as "cannot reach n2 at 10.0.0.2:7000: nothing listens there". */
   readonly what: string;
   /** Advice for the operator. Null if a notice has already reported this problem. */
   readonly remedy: string | null;
@@ -19,7 +19,7 @@ interface Reason {
 const path = 'See whether that machine runs, and whether a firewall or a wrong address is in the way.';
 const lookUp = 'See whether the name servers answer, or give the IP address.';
 
-/** The reasons why a peer is not connected yet, while an attempt to connect is still in progress. */
+/** The reasons reported while a connection attempt is still in progress. */
 export const unfinished = {
   lookingUp: { why: 'its name is still being looked up', remedy: lookUp },
   connecting: { why: 'there is no answer yet', remedy: path },
@@ -34,7 +34,8 @@ const reasons: Readonly<Record<string, Reason>> = {
 };
 
 /**
- * The reason why a connection has ended. `silentMs` is the time without an answer after which this node closed the connection; null if it did not.
+ * Explains why a connection closed. If this node closed it because the peer was silent, `silentMs` is the timeout that expired. Otherwise, `silentMs`
+ * is null.
  */
 export function reasonOf(isConnected: boolean, silentMs: number | null, error: ChaosError | null): Reason {
   if (silentMs !== null && !isConnected) {
@@ -51,12 +52,12 @@ export function reasonOf(isConnected: boolean, silentMs: number | null, error: C
   return known ?? { why: `the connection has ended${error === null ? '' : ` with ${error.code}`}`, remedy };
 }
 
-/** A period without a connection to a peer. If it is long, a notice reports the reasons, and another notice reports its end. */
+/** A period during which a peer is disconnected. A long outage triggers one notice with the reasons, and another when it ends. */
 export class Outage {
   readonly #clock: Clock;
   readonly #peer: string;
   readonly #tell: (what: string, code: NoticeCode) => void;
-  /** The reason why the present attempt to connect has not succeeded yet; null if there was no attempt. */
+  /** The reason the current connection attempt has not succeeded yet; null if no attempt has been made. */
   #attempt: Trouble | null = null;
   /** The last failure at each address. */
   readonly #failures = new Map<string, Trouble>();
@@ -90,7 +91,7 @@ export class Outage {
     if (!this.#isRefused) this.#failures.set(address, this.#trouble(address, reason));
   }
 
-  /** Notes that the peer or this node has refused the connection. Another notice has already reported the refusal. */
+  /** Records that either side refused the connection. The refusal is reported in a separate notice. */
   refused(address: string, what: string): void {
     this.#isRefused = true;
     this.#failures.set(address, { what, remedy: null });
@@ -100,12 +101,12 @@ export class Outage {
     return { what: `cannot reach ${this.#peer} at ${address}: ${why}`, remedy };
   }
 
-  /** Forgets the failures, because the addresses of the peer have changed. */
+  /** Clears the recorded failures. Called when the peer's addresses change. */
   forget(): void {
     this.#failures.clear();
   }
 
-  /** Ends the outage, because the peer is connected. */
+  /** Ends the outage. Called once the peer is connected. */
   end(): void {
     if (this.#isTold) this.#tell(`reaches ${this.#peer} again`, 'reachable');
     this.stop();

@@ -26,14 +26,14 @@ import {
 import { Outage, reasonOf, type Trouble, unfinished } from './outage.ts';
 import { type Greeting, quoted, shownName } from './roster.ts';
 
-/** The maximum number of frames in one call of `write`. Each frame is an argument, and a function call takes a limited number of arguments. */
+/** The maximum number of frames per `write` call. Each frame is passed as a separate argument, and the number of arguments in a call is limited. */
 const framesPerWrite = 1000;
 
 export interface LinkPorts {
   readonly clock: Clock;
   readonly network: Network;
   readonly greeting: () => Greeting;
-  /** Handles an answer of the peer. Returns a refusal if the peer has the wrong directory. */
+  /** Handles a reply from the peer. Returns a refusal if the peer has the wrong directory id. */
   readonly answered: (directories: KnownDirectories) => Refusal | null;
   readonly notice: (what: string, code: NoticeCode) => void;
   /** Reports a notice, even if the same one was reported before. */
@@ -42,39 +42,41 @@ export interface LinkPorts {
 }
 
 /**
- * The outgoing connection to one peer. It reconnects when the connection breaks or falls silent. Frames are sent at the end
- * of a turn of the event loop, and only after the peer has answered `hello`, so that no other node receives them.
+ * The outbound connection to one peer. The link reconnects when the connection breaks or goes silent. Frames are flushed at the end of an event loop
+ * turn. They are held until the peer has answered `hello`, so that they never reach the wrong node.
  */
 export class PeerLink {
   readonly #ports: LinkPorts;
   readonly #to: NodeId;
-  /** The possible addresses of the peer, which are tried in turn. */
+  /** The peer's candidate addresses, which are tried in turn. */
   #addresses: readonly Address[];
-  /** The index in `#addresses` of the address that is being used. */
+  /** The index of the current address in `#addresses`. */
   #turn = 0;
   #connection: Connection | null = null;
   #version = newestVersion;
-  /** Whether the peer has not answered the greeting yet. If it closes the connection now, it may understand only another version of the protocol. */
+  /**
+   * Whether the greeting is still unanswered. If the peer closes the connection in this state, it might only understand a different protocol version.
+   */
   #isUnanswered = false;
   #phase: 'waiting' | 'connecting' | 'greeting' | 'open' | 'stopped' = 'waiting';
-  /** The frames that wait for the end of this turn of the event loop, or for the connection. */
+  /** Frames queued until the end of this event loop turn, or until the connection is open. */
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
   #flushIsDue = false;
-  /** The function to call when the link has stopped after `leave`. If it is not null, the link accepts no more frames. */
+  /** The callback passed to `leave`, called once the link has stopped. While it is set, the link accepts no more frames. */
   #left: (() => void) | null = null;
-  /** Whether the peer has refused this node or has a wrong certificate, and has accepted no greeting since. */
+  /** Whether the peer has refused this node or presented the wrong certificate since it last accepted a greeting. */
   #refused = false;
   #delayMs = reconnectDelayMs;
   #retry: Timer | null = null;
   #silence: Timer | null = null;
-  /** The time without an answer after which this node has closed the connection; null if it has not. */
+  /** The timeout that expired if this node closed the connection because the peer was silent; otherwise null. */
   #silentMs: number | null = null;
   readonly #outage: Outage;
   #nextPing: Timer | null = null;
   #farewell: Timer | null = null;
 
-  /** Starts to connect to the peer. There must be at least one address. */
+  /** Starts connecting to the peer. `addresses` must not be empty. */
   constructor(ports: LinkPorts, to: NodeId, addresses: readonly Address[]) {
     this.#ports = ports;
     this.#to = to;
@@ -83,7 +85,7 @@ export class PeerLink {
     this.#connect();
   }
 
-  /** The version of the protocol in which frames for `send` must be encoded. It may still change until the connection is open. */
+  /** The protocol version in which frames passed to `send` must be encoded. It may change until the connection is open. */
   get version(): number {
     return this.#version;
   }
@@ -97,11 +99,11 @@ export class PeerLink {
     return this.#outage.troubles;
   }
 
-  /** Queues a frame. Returns false if too many frames are waiting. */
+  /** Queues a frame. Returns false if the queue is full. */
   send(frame: Uint8Array): boolean {
     if (this.#left !== null || this.#phase === 'stopped') return false;
     const waiting = this.#waitingBytes + (this.#connection?.bufferedBytes ?? 0);
-    // A single frame is accepted whatever its length.
+    // If nothing is queued, accept a frame of any length.
     if (waiting > 0 && waiting + frame.length > maxWaitingBytes) return false;
     this.#waiting.push(frame);
     this.#waitingBytes += frame.length;
@@ -109,7 +111,7 @@ export class PeerLink {
     return true;
   }
 
-  /** Replaces the addresses of the peer, the most likely one first. */
+  /** Replaces the peer's addresses. The most likely address must come first. */
   moveTo(addresses: readonly Address[]): void {
     const before = formatAddress(this.#address());
     const place = addresses.findIndex((address) => formatAddress(address) === before);
@@ -117,13 +119,13 @@ export class PeerLink {
     this.#addresses = addresses;
     if (isSame) return;
     this.#outage.forget();
-    // A working connection stays if its address is still in the list.
+    // Keep a working connection if its address is still in the list.
     this.#turn = Math.max(0, place);
     if (this.#phase === 'waiting') this.retryNow();
     else if (place < 0) this.#connection?.close();
   }
 
-  /** Sends the changed greeting of this node to a peer that has not answered the old one. */
+  /** Sends this node's updated greeting if the peer has not answered the previous one. */
   greetAgain(): void {
     if (this.#phase === 'greeting') {
       const connection = this.#connection;
@@ -135,14 +137,14 @@ export class PeerLink {
     this.retryNow();
   }
 
-  /** Connects without further delay, because the peer seems to be reachable. */
+  /** Skips the remaining reconnect delay. Called when the peer appears to be reachable. */
   retryNow(): void {
     if (this.#phase !== 'waiting') return;
     this.#delayMs = reconnectDelayMs;
     this.#connect();
   }
 
-  /** Sends the waiting frames, stops, and calls `done`. It gives up after `farewellTimeoutMs`. */
+  /** Sends the queued frames, stops the link and calls `done`. Gives up after `farewellTimeoutMs`. */
   leave(done: () => void): void {
     this.#left = done;
     if (this.#waiting.length === 0) this.stop();
@@ -174,7 +176,7 @@ export class PeerLink {
       lookingUp: (isUnderWay) => {
         if (!current()) return;
         this.#outage.attempts(this.#place(), isUnderWay ? unfinished.lookingUp : unfinished.connecting);
-        // While the peer's name is being looked up, there is no time-out, because the look-up ends by itself.
+        // No timeout applies while the peer's name is being resolved, because the lookup always finishes on its own.
         if (isUnderWay) this.#silence?.cancel();
         else this.#expectAnswer(connectMs);
       },
@@ -230,8 +232,8 @@ export class PeerLink {
   }
 
   /**
-   * Handles the peer's answer about the newest version of the protocol that it understands. If this node has greeted in a newer one, the peer closes
-   * the connection, and the next greeting uses the older version.
+   * Handles the peer's reply stating the newest protocol version it understands. If this node's greeting used a newer version, the peer closes the
+   * connection, and the next greeting uses the peer's version.
    */
   #onUnderstood(newest: number): void {
     if (newest >= oldestVersion) this.#speak(Math.min(newest, newestVersion));
@@ -303,7 +305,7 @@ export class PeerLink {
     if (this.#phase !== 'open' || connection === null) return;
     while (this.#waiting.length > 0) connection.write(...this.#waiting.splice(0, framesPerWrite));
     this.#waitingBytes = 0;
-    // After `leave`, the link stops here. The frames that were written are still sent before the connection closes.
+    // After `leave`, the link stops here. Frames already written are still sent before the connection closes.
     if (this.#left !== null) this.stop();
   }
 

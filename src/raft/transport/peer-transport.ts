@@ -20,35 +20,35 @@ import { messageId, type Peer, type Transport, type TransportEvents } from './tr
 export interface PeerTransportSettings {
   readonly clusterId: string;
   readonly id: NodeId;
-  /** The number of starts of this node, including this one. It makes message ids unique. */
+  /** The number of times this node has started, including the current start. Used to keep message ids unique. */
   readonly boot: number;
   readonly listen: Address;
-  /** The address at which other nodes reach this node, `host:port`. */
+  /** The `host:port` address at which other nodes can reach this node. */
   readonly address: string;
-  /** The addresses of other nodes in the settings of this node. They are tried in addition to the addresses in the log. */
+  /** Other nodes' addresses from this node's settings. They are tried in addition to the addresses in the log. */
   readonly told?: ReadonlyMap<NodeId, string>;
-  /** The address at which the application on this node is reached. The other members are told this address. */
+  /** The address at which this node's application can be reached. It is advertised to the other members. */
   readonly clientAddress?: string | null;
-  /** The range of the random election time-outs. The time-outs of connections follow it. */
+  /** The range of the randomized election timeouts. Connection timeouts are derived from it. */
   readonly electionTimeoutMs?: Timing['electionTimeoutMs'];
 }
 
-/** The state of the current process of another node. All connections from that process share it. */
+/** State kept for another node's current process, shared by all connections from that process. */
 interface Sender {
   readonly boot: number;
   readonly window: ReplayWindow;
-  /** The id of the log that the node belongs to, from its last greeting; null if it belongs to none yet. */
+  /** The log id from the node's last greeting; null if the node is not bound to a log yet. */
   logId: number | null;
-  /** The connection on which a repeated message was last reported. */
+  /** The connection on which a duplicate message was last reported. */
   repeatedOn: InboundConnection | null;
 }
 
 /**
- * Sends messages between the members. Each pair of nodes has one connection for each direction. The roster decides which
- * nodes are accepted. With TLS, the certificate of a node must also contain its name.
+ * Carries messages between members. Each pair of nodes uses one connection per direction. The roster decides which nodes are accepted. With TLS, a
+ * node's certificate must also contain the node's name.
  *
- * Connections may lose, repeat and reorder whole frames. A repeated message is dropped. If a `hello` is lost, repeated or
- * late, the connection is closed, and the sender opens a new one.
+ * Connections may lose, duplicate and reorder whole frames. Duplicate messages are dropped. If a `hello` is lost, duplicated or late, the connection
+ * is closed and the sender opens a new one.
  */
 export class PeerTransport implements Transport {
   readonly #clock: Clock;
@@ -57,10 +57,10 @@ export class PeerTransport implements Transport {
   readonly #roster: Roster;
   readonly #directories: MetDirectories;
   readonly #links = new Map<NodeId, PeerLink>();
-  /** The links to removed peers that still have frames to send. */
+  /** Links that are still sending their remaining frames to removed peers. */
   readonly #leaving = new Set<PeerLink>();
   readonly #inbound = new Set<InboundConnection>();
-  /** The last inbound connection of each admitted node. */
+  /** The most recent inbound connection from each admitted node. */
   readonly #admitted = new Map<NodeId, InboundConnection>();
   readonly #senders = new Map<NodeId, Sender>();
   readonly #notices: Notices;
@@ -107,7 +107,7 @@ export class PeerTransport implements Transport {
     this.#notices.forget();
     this.#refuseUnknownNodes();
     this.#keepLinks();
-    // A peer that has refused this node before may accept it now, so all links try to connect at once.
+    // A peer that refused this node earlier may accept it now, so retry all links immediately.
     for (const link of this.#links.values()) link.retryNow();
   }
 
@@ -131,12 +131,12 @@ export class PeerTransport implements Transport {
     else events.dropped(to, message, name);
   }
 
-  /** The id of the cluster's log; null while it is unknown. */
+  /** The cluster's log id; null until it is known. */
   get logId(): number | null {
     return this.#directories.logId;
   }
 
-  /** The address of another node's application; null if this node has not heard it. */
+  /** Returns the address of another node's application, or null if it is unknown. */
   clientAddressOf(id: NodeId): string | null {
     return this.#roster.clientAddressOf(id);
   }
@@ -160,7 +160,7 @@ export class PeerTransport implements Transport {
     return false;
   }
 
-  /** Opens and closes the links to other nodes, or changes their addresses, so that they agree with the roster. */
+  /** Opens, closes and readdresses links to match the roster. */
   #keepLinks(): void {
     if (this.#listener === null || this.#stopped) return;
     const addresses = this.#roster.addresses();
@@ -198,7 +198,9 @@ export class PeerTransport implements Transport {
     }
   }
 
-  /** Parses the address of another node. Returns an empty list if it is invalid, because it may come from another node. */
+  /**
+   * Parses another node's address. An invalid address yields an empty list instead of an error, because it may have been supplied by a remote node.
+   */
   #parsed(id: NodeId, address: string): readonly Address[] {
     try {
       return [parseAddress(address)];
@@ -216,8 +218,8 @@ export class PeerTransport implements Transport {
   }
 
   /**
-   * Closes the oldest connection without a greeting, from the host with the most such connections. So strangers cannot keep members out, because
-   * members greet at once and from other hosts.
+   * Finds the host with the most connections that have not sent a greeting, and closes the oldest of them. Outsiders therefore cannot lock members
+   * out, because members send their greeting immediately and connect from other hosts.
    */
   #closeStranger(): void {
     const byHost = new Map<string, InboundConnection[]>();
@@ -259,15 +261,15 @@ export class PeerTransport implements Transport {
     const link = this.#links.get(from);
     const wasNewer = link?.isOpen === true && connection.version < link.version;
     if (wasNewer || (greeting.startIds.length === 0 && this.#directories.hasMetStart(from, boot))) {
-      // The other node understands a newer version of the protocol, but has greeted in an older one because a connection broke. It will greet in the
-      // newer one again.
+      // The other node understands a newer protocol version, but fell back to an older one after a connection broke. Its next greeting will use the
+      // newer version again.
       connection.close();
       return null;
     }
     const isProved = this.#directories.isProved(greeting);
     if (!isProved && this.#roster.isPeer(from)) {
-      // An outsider could have sent this greeting. So this node sends the claimed directory id to the member's known address. A real member then
-      // repeats this node's id in its next greeting, which proves that it is a member.
+      // This greeting could have come from an outsider, so send the claimed directory id to the member's known address. A genuine member will then
+      // echo this node's id in its next greeting, which proves its membership.
       connection.close();
       if (this.#directories.noteClaim(from, directoryId)) this.#links.get(from)?.greetAgain();
       return null;
@@ -281,16 +283,16 @@ export class PeerTransport implements Transport {
     else this.#senders.set(from, { boot, logId, window: new ReplayWindow(), repeatedOn: null });
     this.#admitted.get(from)?.close();
     this.#admitted.set(from, connection);
-    // The roster remembers a limited number of nodes. To remember this one, it may have forgotten another one, which is refused from now on.
+    // The roster holds a limited number of nodes. Admitting this node may have evicted another, which must now be refused.
     this.#refuseUnknownNodes();
     this.#keepLinks();
-    // A node that has connected to this one can probably be reached, too. So this node tries to connect to it at once.
+    // A node that has connected to us is probably reachable too, so try connecting to it immediately.
     this.#links.get(from)?.retryNow();
     this.#acceptOnceMet(greeting, connection);
     return null;
   }
 
-  /** Accepts a member only once its directory id is stored durably. The member's last start is stored later, while it may already send messages. */
+  /** Accepts a member only after its directory id is durable. The member may start sending messages before its latest start has been stored. */
   #acceptOnceMet({ from, boot, directoryId, startIds }: Greeting, connection: InboundConnection): void {
     const id = startIds.at(-1);
     const start = id === undefined ? null : { count: boot, id };
@@ -315,8 +317,8 @@ export class PeerTransport implements Transport {
   }
 
   /**
-   * Handles an answer from the address of a node, which therefore comes from that node. It contains the directory ids of other
-   * members, so that these can prove their identity to this node.
+   * Handles a reply to this node's greeting or ping. The reply is authentic because it came from the node's known address. It carries the other
+   * members' directory ids, which lets those members prove their identity to this node.
    */
   #onAnswered(from: NodeId, { directoryId, ofOthers }: KnownDirectories): Refusal | null {
     const refusal = this.#directories.refusalOf(from, directoryId);
@@ -331,8 +333,8 @@ export class PeerTransport implements Transport {
   }
 
   /**
-   * Corrects the directory ids that this node remembers, if another node sends different ones. The other node has a log, and this one has none.
-   * Without the correction, this node might help a member that has lost its directory to begin a second log.
+   * Replaces remembered directory ids that conflict with those reported by another node. Called when that node has a log and this node does not.
+   * Without the correction, this node might help a member that has lost its directory start a second log.
    */
   #learn(ofOthers: ReadonlyMap<NodeId, number>): void {
     const wrong = [...ofOthers].filter(([id, theirs]) => this.#directories.refusalOf(id, theirs) !== null);
@@ -341,7 +343,7 @@ export class PeerTransport implements Transport {
     for (const [id, directoryId] of before) this.#partFrom(id, this.#directories.refusalOf(id, directoryId));
   }
 
-  /** Ends the connections with a node that was accepted before, because of this refusal. Does nothing if the refusal is null. */
+  /** Refuses a previously accepted node and closes the connections to and from it. Does nothing if `refusal` is null. */
   #partFrom(id: NodeId, refusal: Refusal | null): void {
     if (refusal === null) return;
     this.#notices.notice(`refused ${refusal.who}`, refusal.code);
@@ -351,7 +353,7 @@ export class PeerTransport implements Transport {
     this.#keepLinks();
   }
 
-  /** Replaces the refusal of an unknown node by a more precise one, if the node was a member before. */
+  /** Turns an `unknown-node` refusal into the more precise `former-member` if the node used to be a member. */
   #explained(from: NodeId, refusal: Refusal): Refusal {
     if (refusal.code !== 'unknown-node' || !this.#directories.hasMet(from)) return refusal;
     return { code: 'former-member', who: `${shownName(from)}, which was removed from the members` };
@@ -367,7 +369,7 @@ export class PeerTransport implements Transport {
     }
   }
 
-  /** Passes on a new message. Repeated messages are reported once per connection, because there may be thousands. */
+  /** Delivers a message unless it is a duplicate. Duplicates are reported only once per connection, because there may be thousands. */
   #onMessage({ number, message }: Frame & { kind: 'message' }, connection: InboundConnection): void {
     const from = present(connection.from, 'a node is heard once it has introduced itself');
     const sender = present(this.#senders.get(from), 'each admitted node is a sender');

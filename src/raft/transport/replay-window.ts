@@ -1,17 +1,17 @@
-/** The number of message numbers that are remembered for each sender, in order to recognize repeated messages. */
+/** How many message numbers are remembered per sender to detect duplicates. */
 export const windowNumbers = 1024;
 
 /**
- * Recognizes repeated messages of one sender, like the anti-replay window of IPsec (RFC 4303, section 3.4.3). Numbers begin
- * at 1 and may arrive in any order, with gaps. Numbers that are 1024 or more below the highest one are refused, because it
- * is unknown whether they came before.
+ * Detects duplicate messages from one sender, like the IPsec anti-replay window (RFC 4303, section 3.4.3). Message numbers start at 1 and may arrive
+ * out of order and with gaps. A number that is 1024 or more below the highest one seen is rejected, because there is no way to tell whether it is a
+ * duplicate.
  */
 export class ReplayWindow {
-  /** At each index, the last received number that is equal to it modulo 1024; 0 if there is none. */
+  /** Slot `i` holds the last number received that is congruent to `i` modulo 1024, or 0 if there is none. */
   readonly #received = new Float64Array(windowNumbers);
   #highest = 0;
 
-  /** Returns true if the number is new, and remembers it. */
+  /** Records the number and returns true if it is new. */
   take(number: number): boolean {
     const place = number % windowNumbers;
     if (number <= this.#highest - windowNumbers || this.#received[place] === number) return false;

@@ -9,26 +9,26 @@ export interface Introduction {
   readonly clusterId: string;
   readonly from: NodeId;
   readonly to: NodeId;
-  /** The number of starts of the sender. */
+  /** The number of times the sender has started. */
   readonly boot: number;
   /** The sender's own address, `host:port`. */
   readonly address: string;
-  /** The log index of the latest configuration that the sender knows. */
+  /** The log index of the latest configuration known to the sender. */
   readonly configurationIndex: number;
-  /** The address at which the sender's application is reached; null if it has told none. */
+  /** The address at which the sender's application can be reached; null if the sender advertises none. */
   readonly clientAddress: string | null;
 }
 
-/** The first frame of a connection. */
+/** The first frame on a connection. */
 export interface Greeting extends Introduction {
   readonly directoryId: number;
-  /** The directory id of the receiver, if the sender knows it. */
+  /** The receiver's directory id, if the sender knows it. */
   readonly toDirectoryId: number | null;
-  /** The random ids of the sender's last starts. The last id belongs to the present start, whose number is `boot`. */
+  /** The random ids of the sender's most recent starts. The last id belongs to the current start, which is number `boot`. */
   readonly startIds: readonly number[];
-  /** The sender's knowledge of the receiver's last start; null if the sender has not met the receiver. */
+  /** The receiver's latest start, as known to the sender; null if the sender has not met the receiver. */
   readonly toStart: NodeStart | null;
-  /** The id of the cluster's log; null while the sender has committed nothing. */
+  /** The cluster's log id; null until the sender has committed an entry. */
   readonly logId: number | null;
 }
 
@@ -37,32 +37,32 @@ export type Self = Omit<Introduction, 'to' | 'configurationIndex'>;
 
 interface Known {
   readonly introduction: Introduction;
-  /** Whether it is proved that the introduction comes from a member: see `MetDirectories`. */
+  /** Whether the introduction is proven to come from a member. See `MetDirectories`. */
   readonly isProved: boolean;
-  /** The time of the introduction. */
+  /** When the introduction was received. */
   readonly atMs: number;
 }
 
 /**
  * Decides which nodes are accepted:
- * - the members of the latest configuration;
- * - nodes that know a newer configuration, because they may be members there. They must prove that they come from a member.
- *   So a node that was down during a change accepts the new members;
- * - on a node that waits to join a cluster, the nodes in its `peers`, or any node if it names only itself there.
+ * - Members of the latest configuration.
+ * - Nodes that know a newer configuration, because they may be members of it. Their greeting must be proven to come from a member. This lets a node
+ *   that was down during a membership change accept the new members.
+ * - While this node is waiting to join a cluster, the nodes listed in its `peers`, or any node if `peers` lists only this node.
  */
 export class Roster {
   readonly #self: Self;
-  /** The addresses of other nodes in the settings of this node. */
+  /** Other nodes' addresses from this node's settings. */
   readonly #told: ReadonlyMap<NodeId, string>;
-  /** The log index of the latest configuration. Null while this node waits to join a cluster. */
+  /** The log index of the latest configuration; null while this node is waiting to join a cluster. */
   #configurationIndex: number | null = null;
   #peers: ReadonlyMap<NodeId, string> = new Map();
   /**
-   * Whether this node has another address than the log says. The node was moved, or it is a copy that must not connect to the original cluster. In
-   * both cases, the addresses in `peers` replace those in the log.
+   * Whether this node's address differs from the one in the log. If so, the node has either been moved or is a copy that must not connect to the
+   * original cluster. In both cases, the addresses in `peers` override those in the log.
    */
   #hasMoved = false;
-  /** The last introduction of each accepted node, oldest first. */
+  /** The latest introduction from each accepted node, oldest first. */
   readonly #introduced = new Map<NodeId, Known>();
 
   constructor(self: Self, told: ReadonlyMap<NodeId, string>) {
@@ -85,7 +85,7 @@ export class Roster {
     return { ...this.#self, to, configurationIndex: this.#configurationIndex ?? 0 };
   }
 
-  /** A refusal if the introduction is for another node or another cluster. */
+  /** Returns a refusal if the introduction is meant for a different node or cluster. */
   misdirected({ clusterId, from, to }: Introduction): Refusal | null {
     const { clusterId: ownCluster, from: ownId } = this.#self;
     if (clusterId !== ownCluster) {
@@ -95,12 +95,12 @@ export class Roster {
     return from === ownId ? { code: 'wrong-node', who: `another node that says it is ${ownId}` } : null;
   }
 
-  /** A refusal if the node is not accepted. `isProved` tells whether it is proved that the introduction comes from a member. */
+  /** Returns a refusal if the node is not accepted. `isProved` is true if the introduction is proven to come from a member. */
   refusalOfNew(introduction: Introduction, isProved: boolean, nowMs: number): Refusal | null {
     const { from, boot } = introduction;
     if (!this.#mayBeHeard({ introduction, isProved })) return unknownNode(from);
     const known = this.#introduced.get(from);
-    // A greeting with a lower number of starts is refused only for a while, because the greeting with the higher number may have come from another
+    // A greeting with a lower start count is refused only temporarily, because the greeting with the higher count may have come from a different
     // program.
     if (known !== undefined && known.introduction.boot > boot && nowMs - known.atMs < earlierLifeMs) {
       return { code: 'earlier-life', who: `an earlier life of ${shownName(from)}` };
@@ -115,7 +115,7 @@ export class Roster {
     this.#forgetUnknownNodes();
   }
 
-  /** A refusal if a node that was accepted before is not accepted any more. */
+  /** Returns a refusal if a previously accepted node is no longer accepted. */
   refusalOf(from: NodeId): Refusal | null {
     const known = this.#introduced.get(from);
     return known !== undefined && this.#mayBeHeard(known) ? null : unknownNode(from);
@@ -125,7 +125,7 @@ export class Roster {
     return this.#introduced.has(id);
   }
 
-  /** The address of a node's application; null if this node has not heard it. */
+  /** Returns the address of a node's application, or null if it is unknown. */
   clientAddressOf(id: NodeId): string | null {
     if (id === this.#self.from) return this.#self.clientAddress;
     return this.#introduced.get(id)?.introduction.clientAddress ?? null;
@@ -139,7 +139,7 @@ export class Roster {
     return this.#peers.keys();
   }
 
-  /** The possible addresses of a node, the most likely one first. None if the node is not accepted. */
+  /** Returns a node's candidate addresses, most likely first. Empty if the node is not accepted. */
   addressesOf(id: NodeId): readonly string[] {
     const known = this.#introduced.get(id);
     const own = known !== undefined && this.#mayBeHeard(known) ? known.introduction.address : undefined;
@@ -175,12 +175,12 @@ function unknownNode(id: NodeId): Refusal {
   return { code: 'unknown-node', who: `${shownName(id)}, which is no member` };
 }
 
-/** Quotes a name for a notice, unless it is short and harmless. */
+/** Quotes a name for use in a notice, unless it is short and contains only safe characters. */
 export function shownName(name: string): string {
   return /^[\w.:-]{1,64}$/.test(name) ? name : quoted(name);
 }
 
-/** Quotes a text from another node for a notice. */
+/** Quotes text received from another node for use in a notice. */
 export function quoted(text: string): string {
   return JSON.stringify(text.slice(0, 200));
 }

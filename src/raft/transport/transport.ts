@@ -2,18 +2,18 @@ import type { Callback } from '../../base/errors.ts';
 import type { NoticeCode } from '../notices.ts';
 import type { Message, NodeId } from '../protocol/messages.ts';
 
-/** The port for messages between the members. It may lose and reorder messages, but never repeats or changes one. */
+/** The port for messages between members. It may lose and reorder messages, but never duplicates or alters them. */
 export interface Transport {
   start(events: TransportEvents, done: Callback<void>): void;
   /**
-   * Sets the members. They may include this node. `configurationIndex` is the log index of their configuration, or null while this node
-   * waits to join a cluster. Other nodes are refused unless they know a newer configuration. May be called before `start`.
+   * Sets the members, which may include this node. `configurationIndex` is the log index of their configuration, or null while this node is waiting
+   * to join a cluster. Non-members are refused unless they know a newer configuration. May be called before `start`.
    */
   setPeers(peers: readonly Peer[], configurationIndex: number | null): void;
   /**
-   * Binds this node to the cluster's log for good, because it has committed entries. From now on, it refuses nodes with other logs. `logId`
-   * is the id in the log's first entry. If the log no longer has that entry, it is null, and the id of the leader's log is used. Returns
-   * whether the id is known now.
+   * Permanently binds this node to the cluster's log once it has committed entries. From then on, the node refuses nodes with a different log.
+   * `logId` is the id in the log's first entry, or null if the log no longer contains that entry. In that case, the leader's log id is used. Returns
+   * whether the log id is now known.
    */
   joinLog(logId: number | null, leader: NodeId | null): boolean;
   /** Sends a message, or drops it if the other node is neither a peer nor connected to this one. */
@@ -23,21 +23,21 @@ export interface Transport {
 
 export interface Peer {
   readonly id: NodeId;
-  /** The address at which the node is reached, `host:port`. */
+  /** The `host:port` address at which the node can be reached. */
   readonly address: string;
 }
 
 export interface TransportEvents {
-  /** A message has arrived. Its `id` is the same for the sender and the receiver. */
+  /** Reports a received message. The sender and the receiver see the same `id`. */
   received(from: NodeId, message: Message, id: string): void;
   sent(to: NodeId, message: Message, id: string): void;
-  /** The message was not sent, because the peer is unknown or too many messages are waiting for it. */
+  /** Reports that a message was not sent, because the peer is unknown or its queue is full. */
   dropped(to: NodeId, message: Message, id: string): void;
-  /** A notice for an operator, such as a refused peer. `count` is the number of events that it covers. */
+  /** Reports a notice for the operator, for example that a peer was refused. `count` is the number of events that the notice covers. */
   noticed(what: string, code: NoticeCode, count: number): void;
 }
 
-/** A unique name for a message. `number` counts the messages since the node's start. */
+/** Returns a unique id for a message. `number` is the message's sequence number since the node started. */
 export function messageId(from: NodeId, boot: number, number: number): string {
   return `${from}.${boot}.${number}`;
 }

@@ -5,7 +5,7 @@ import { renderFailure } from './summary.ts';
 import { nightInWords } from './words.ts';
 
 export interface Repository {
-  /** The address of the REST API, such as `https://api.github.com`. */
+  /** The base URL of the REST API, such as `https://api.github.com`. */
   readonly api: string;
   /** The name of the repository, in the form `owner/name`. */
   readonly name: string;
@@ -19,23 +19,22 @@ export interface ReportedFailure {
   readonly issue: string;
 }
 
-/** The fields of an issue in GitHub's API that are used here. */
+/** The subset of GitHub's issue fields that is used here. */
 interface Issue {
   readonly number: number;
   readonly html_url: string;
   readonly body: string | null;
   readonly state: 'open' | 'closed';
   readonly state_reason: string | null;
-  /** Only present in pull requests, which the API lists as issues. */
+  /** Present only on pull requests, which the API also lists as issues. */
   readonly pull_request?: object;
 }
 
 const label = 'raft-chaos';
 
 /**
- * Opens an issue for each failure of a night, or updates the existing one with the same fingerprint. Issues closed as completed are
- * reopened. No issue is closed automatically, because only people know whether a failure is fixed. `page` is the address of the night's
- * page.
+ * Opens an issue for each of a night's failures, or updates the existing issue with the same fingerprint. Issues closed as completed are reopened.
+ * Issues are never closed automatically, because only a person can tell whether a failure is fixed. `page` is the URL of the night's page.
  */
 export async function reportFailures(
   night: Night,
@@ -45,7 +44,7 @@ export async function reportFailures(
   if (night.groups.length === 0) return [];
   const known = await issuesOf(repository);
   const reported: ReportedFailure[] = [];
-  // The issues are changed one after the other, because GitHub refuses many simultaneous changes.
+  // Update the issues sequentially, because GitHub rejects too many concurrent changes.
   for (const group of night.groups) {
     const { fingerprint } = group;
     const body = bodyOf(group, night, page);
@@ -74,7 +73,7 @@ async function issuesOf(repository: Repository): Promise<readonly Issue[]> {
   }
 }
 
-/** An invisible comment that identifies the failure. The fingerprint is encoded, so that it cannot end the comment. */
+/** Returns a hidden HTML comment that identifies the failure. The fingerprint is encoded so that it cannot terminate the comment. */
 function markOf({ fingerprint }: FailureGroup): string {
   return `<!-- raft-chaos: ${encodeURIComponent(fingerprint)} -->`;
 }
@@ -91,7 +90,7 @@ function bodyOf(group: FailureGroup, night: Night, page: string | null): string 
 
 interface Answer {
   readonly content: unknown;
-  /** Whether this is the last page of a list that GitHub returns in several pages. */
+  /** Whether this is the last page of a paginated response. */
   readonly isLast: boolean;
 }
 

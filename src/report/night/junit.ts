@@ -2,7 +2,7 @@ import type { Night, NightTest } from '../../controller/night/record.ts';
 import { type JunitCase, junitDocument } from '../junit-document.ts';
 import { countsInWords } from './words.ts';
 
-/** The results of a night as JUnit XML, with one case for each test. A test without any judged run is an error. */
+/** Renders a night's results as JUnit XML, with one case per test. A test with no judged runs is reported as an error. */
 export function renderNightJunit(night: Night): string {
   const { id, startedAt, endedAt, commit, command, tests } = night;
   return junitDocument({

@@ -21,10 +21,10 @@ import { dataElement } from '../page-data.ts';
 import { trendsData, trendsSection } from './trends-section.ts';
 import { atCommit, countsInWords, dateOf, intervalInWords, nightInWords, rateInWords, shortCommit } from './words.ts';
 
-/** The maximum number of nights in the charts of trends. One month still fits on the screen of a phone. */
+/** The maximum number of nights in the trend charts. One month still fits on a phone screen. */
 const mostNights = 31;
 
-/** The page of a night. `past` lists earlier nights, oldest first. `folder` is the night's folder, which the commands on the page contain. */
+/** Renders a night's page. `past` lists earlier nights, oldest first. `folder` is the night's folder, which appears in the commands on the page. */
 export function renderNight(night: Night, past: readonly PastNight[], folder: string): string {
   const nights = [...past, remembered(night)];
   const shown = nights.slice(-mostNights);
@@ -65,7 +65,7 @@ function aboutSection({ machines, versions, command }: Night): Html {
 <dl class="environment">${facts.map(([name = '', value = '']) => html`<dt>${name}</dt><dd>${value}</dd>`)}</dl></section>`;
 }
 
-/** The maximum number of reports to which a cell of the table links. The worst ones come first. */
+/** The maximum number of reports linked from one table cell. The worst verdicts come first. */
 const mostReports = 10;
 
 /** All tested combinations, with one table for each backend. A table without failures is collapsed. */
@@ -149,13 +149,13 @@ function reportLink({ seed, valid, path }: ReportLink): Html {
   return html`<a href="${linkTo(path)}">${verdictSign(valid)} seed ${seed}</a>`;
 }
 
-/** The number of failures that the page shows in full. Further ones are collapsed. */
+/** The number of failures shown expanded on the page. The rest are collapsed. */
 const mostOpen = 5;
 const mostTests = 10;
 
 /**
- * The section about the failures: how often and since when they occur, and how to reproduce them. `nights` contains all known nights, including this
- * one.
+ * Renders the failures section: how often each failure occurs, when it first appeared and how to reproduce it. `nights` contains all known nights,
+ * including this one.
  */
 function failuresSection(night: Night, nights: readonly PastNight[], folder: string): Part {
   const { groups } = night;
@@ -192,7 +192,7 @@ ${others.length > 0 && html`<p class="note">Other anomalies in these runs: ${oth
 `;
 }
 
-/** A text that tells on how many nights the failure has occurred since it was first seen. */
+/** Reports how many nights have had this failure since it was first seen. */
 function recurrence({ first, fingerprint }: FailureGroup, nights: readonly PastNight[]): Part {
   const since = nights.filter(({ startedAt }) => startedAt >= first.startedAt);
   const showing = since.filter(({ groups }) => groups.some((group) => group.fingerprint === fingerprint));
@@ -209,7 +209,7 @@ function bisectCommand(run: string, good: string): string {
   return `raft-chaos bisect ${shellWord(run)} --good ${shellWord(good.slice(0, 10))}`;
 }
 
-/** A list of the tests that had this failure, with links to the reports of their runs. */
+/** Lists the tests that hit this failure, with links to their run reports. */
 function testsWithReports({ tests, runs }: FailureGroup): Html {
   const items = tests.slice(0, mostTests).map((test) => {
     const links = runs
@@ -227,7 +227,7 @@ function testsWithReports({ tests, runs }: FailureGroup): Html {
 
 const mostTestsOfGroup = 5;
 
-/** The section about runs that could not be judged, with the reasons. These are not failures of the tested systems. */
+/** Renders the section that lists the runs that could not be judged, and why. These are not failures of the systems under test. */
 function disturbancesSection({ disturbances }: Night): Part {
   if (disturbances.length === 0) return null;
   const runs = disturbances.reduce((sum, disturbance) => sum + disturbance.runs, 0);

@@ -8,7 +8,7 @@ import { atCommit, countsInWords, intervalInWords, nightInWords, rateInWords } f
 const mostGroups = 10;
 const mostDisturbances = 10;
 
-/** The results of a night in Markdown, short enough for the summary of a CI step. */
+/** Renders a night's results as Markdown, short enough for a CI step summary. */
 export function renderNightSummary(night: Night): string {
   const { valid, summary, startedAt, tests, groups, disturbances } = night;
   const facts = `${formatMoment(startedAt)}${atCommit(night)} · ${plural(tests.length, 'test')} · runs: ${countsInWords(sumOfCounts(tests))}`;
@@ -27,7 +27,7 @@ function group(failure: FailureGroup): string {
   return `### ${escapeMarkdown(failure.fingerprint)}\n\n${renderFailure(failure)}`;
 }
 
-/** Describes a failure: how often and since when it occurs, and how to reproduce it. */
+/** Describes a failure: how often it occurs, when it first appeared and how to reproduce it. */
 export function renderFailure({ sentence, rate, first, lastWithout, runs }: FailureGroup): string {
   const facts = [
     `**${rateInWords(rate)}**, ${intervalInWords(rate)}`,
@@ -44,7 +44,7 @@ export function renderFailure({ sentence, rate, first, lastWithout, runs }: Fail
   return parts.join('\n\n');
 }
 
-/** A list of the reasons why some runs could not be judged. These are not failures of the tested systems. */
+/** Lists the reasons why some runs could not be judged. These are not failures of the systems under test. */
 function disturbed(disturbances: readonly Disturbance[]): string {
   const lines = disturbances.slice(0, mostDisturbances).map(({ sentence, remedy, runs }) => {
     const text = remedy === null ? sentence : `${sentence} ${remedy}`;

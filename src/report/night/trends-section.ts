@@ -6,7 +6,7 @@ import { type Html, html } from '../html.ts';
 import type { TrendsData } from '../page-data.ts';
 import { countsInWords, dateOf, shortCommit } from './words.ts';
 
-/** Charts of recent nights, oldest first: verdicts, recovery times, and the success of operations during each kind of fault. */
+/** Charts recent nights, oldest first: verdicts, recovery times and the operation success rate during each kind of fault. */
 export function trendsSection(nights: readonly PastNight[]): Html {
   const [hasRecovery, kinds] = [nights.some(({ recoveryMs }) => recoveryMs !== null), kindsOfFaults(nights)];
   return html`<section id="trends" aria-labelledby="trends-title"><h2 id="trends-title">The last ${formatCount(nights.length)} nights</h2>
@@ -41,7 +41,7 @@ function successes(kinds: readonly string[], nights: readonly PastNight[]): Html
 `;
 }
 
-/** A table of nights. `pageOf` returns the address of a night's page, or null for no link. */
+/** Renders a table of nights. `pageOf` returns the URL of a night's page, or null to omit the link. */
 export function nightsTable(
   nights: readonly PastNight[],
   pageOf: (night: PastNight) => string | null = () => null,
@@ -79,7 +79,7 @@ function kindsOfFaults(nights: readonly PastNight[]): readonly string[] {
   return [...new Set(nights.flatMap(({ duringFaults }) => Object.keys(duringFaults)))].sort();
 }
 
-/** The percentage of successful operations. Null if there were none. */
+/** Returns the percentage of operations that succeeded, or null if there were no operations. */
 export function shareOf(tally: SuccessTally | undefined): number | null {
   return tally === undefined || tally.all === 0 ? null : Math.round((1000 * tally.ok) / tally.all) / 10;
 }

@@ -1,7 +1,7 @@
 import { formatCount, plural } from '../../base/figures.ts';
 import type { FailureRate, NightMark, RunCounts } from '../../controller/night/record.ts';
 
-/** The share of the runs in which a failure occurred, such as `7 of 20 runs`. */
+/** Formats how often a failure occurred, such as `7 of 20 runs`. */
 export function rateInWords({ failed, runs }: FailureRate): string {
   return `${formatCount(failed)} of ${plural(runs, 'run')}`;
 }
@@ -25,7 +25,7 @@ export function nightInWords(night: NightMark): string {
   return dateOf(night) + atCommit(night);
 }
 
-/** The commit in the form ` at commit 3f2a9c01be`. Empty outside a repository. */
+/** Returns a suffix such as ` at commit 3f2a9c01be`, or an empty string if the night did not run in a repository. */
 export function atCommit({ commit }: NightMark): string {
   return commit === null ? '' : ` at commit ${shortCommit(commit)}`;
 }
@@ -34,7 +34,7 @@ export function shortCommit(commit: string): string {
   return commit.slice(0, 10);
 }
 
-/** Formats counts without zeros, such as `412 valid, 7 INVALID, 3 disturbed`. */
+/** Formats run counts, omitting any that are zero. For example: `412 valid, 7 INVALID, 3 disturbed`. */
 export function countsInWords({ valid, invalid, disturbed }: RunCounts): string {
   const parts = [
     { count: valid, word: 'valid' },

@@ -7,7 +7,7 @@ import { renderNightSummary } from './summary.ts';
 
 /** Writes index.html, junit.xml, summary.md and night.json into the night's folder. `past` lists earlier nights, oldest first. */
 export function writeNight(folder: string, night: Night, past: readonly PastNight[]): void {
-  // The small files for CI are written first, and the large page last.
+  // Write the small files for CI first and the large page last.
   writeRunFile(folder, nightFiles.night, `${JSON.stringify(night, null, 2)}\n`);
   writeRunFile(folder, nightFiles.junit, renderNightJunit(night));
   writeRunFile(folder, nightFiles.summary, renderNightSummary(night));

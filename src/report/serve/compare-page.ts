@@ -15,7 +15,7 @@ import { type Html, html, type Part } from '../html.ts';
 import { shareOf } from '../night/trends-section.ts';
 import { addressOf, judgement, startInWords, titleOf } from './live-part.ts';
 
-/** A run and its results, which are null if it was not judged. */
+/** A run and its results. `results` is null if the run was not judged. */
 export interface ComparedRun {
   readonly run: ListedRun;
   readonly results: Results | null;
@@ -76,7 +76,7 @@ function differences(runs: Two<ComparedRun>): readonly Row[] {
     .filter(({ values: [a, b] }) => a !== b);
 }
 
-/** Turns nested options into a flat list with names such as `timing.heartbeatIntervalMs`. */
+/** Flattens nested options into a list with dotted names such as `timing.heartbeatIntervalMs`. */
 function leaves(value: Readonly<Record<string, unknown>>, above = ''): readonly (readonly [string, string])[] {
   return Object.entries(value).flatMap(([name, part]) => {
     if (isRecord(part)) return leaves(part, `${above}${name}.`);
@@ -96,8 +96,7 @@ function anomalies(results: Two<Results | null>): readonly Row[] {
 }
 
 /**
- * The rows of the comparison about success: the share of successful operations, in total and during each kind of fault, and the time until recovery
- * after the last fault.
+ * Returns the comparison rows for the operation success rate, overall and during each kind of fault, and for the recovery time after the last fault.
  */
 function successes(results: Two<Results | null>): readonly Row[] {
   const tallies = both(results, (each) => {

@@ -12,7 +12,7 @@ import { type Html, html, linkTo, type Part } from '../html.ts';
 import { dataElement, type WatchData } from '../page-data.ts';
 import type { RunUnderWay } from './watch.ts';
 
-/** The running tests, shown above the list. */
+/** Renders the running tests, which appear above the run list. */
 export function underWayPart(runs: readonly RunUnderWay[]): Part {
   if (runs.length === 0) return null;
   const cards = runs.map(({ run, state }, at) => {
@@ -27,7 +27,7 @@ ${throughput(recent)}</li>
   return html`<section aria-labelledby="now-title"><h2 id="now-title">Running now</h2><ul class="under-way">${cards}</ul></section>`;
 }
 
-/** The page of a running test. The verdict appears automatically. `underWay` is null if the run has ended. */
+/** Renders the live page for a running test. The page updates itself to show the verdict. `underWay` is null if the run has ended. */
 export function renderLive(run: ListedRun, underWay: RunUnderWay | null): string {
   return renderDocument({
     title: `${titleOf(run)} · raft-chaos`,
@@ -86,7 +86,7 @@ function mostOf(recent: readonly OperationCounts[]): number {
   return Math.max(1, ...recent.map(({ ok, fail, info }) => ok + fail + info));
 }
 
-/** A chart of the operations of the last seconds, with one stacked bar for each second. The latest second is at the right. */
+/** Charts recent operations, with one stacked bar per second. The most recent second is on the right. */
 function throughput(recent: readonly OperationCounts[]): Html {
   const most = mostOf(recent);
   const first = recentSeconds - recent.length;
@@ -123,7 +123,7 @@ export function startInWords({ test }: ListedRun): string {
   return test === null ? '' : formatMoment(test.startedAt);
 }
 
-/** The CSS class and the text for a verdict. Null means that the run was not judged. */
+/** Returns the CSS class and label for a verdict. `valid` is null if the run was not judged. */
 export function judgement(valid: Validity | null): { readonly name: string; readonly words: string } {
   if (valid === null) return { name: 'none', words: '– not judged' };
   return { name: verdictClass(valid), words: `${verdictSign(valid)} ${verdictWord(valid)}` };

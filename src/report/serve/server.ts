@@ -30,8 +30,8 @@ interface Directories {
 }
 
 /**
- * The content security policy for stored reports, which may come from strangers. Their scripts may draw charts, but not read other pages or
- * send requests.
+ * The content security policy for stored reports, which may come from untrusted sources. Their scripts may draw charts, but may not read other pages
+ * or send requests.
  */
 const strangersPolicy = [
   'sandbox allow-scripts allow-modals',
@@ -40,7 +40,7 @@ const strangersPolicy = [
   "style-src 'unsafe-inline'",
 ].join('; ');
 
-/** Serves all runs and nights of a project to browsers on this machine. Rejects like `serveOnLoopback`. */
+/** Serves a project's runs and nights to browsers on this machine. Rejects with the same errors as `serveOnLoopback`. */
 export function serveRuns(port: number, directories: Directories): Promise<LoopbackServer> {
   const watch = new RunWatch(directories);
   return serveOnLoopback(port, (target) => {
@@ -76,7 +76,7 @@ function answer({ pathname, searchParams }: URL, watch: RunWatch, directories: D
 }
 
 function page(text: string): LoopbackResponse {
-  // This policy only keeps other pages from embedding this one. The page itself contains a policy for its scripts and styles.
+  // This policy only prevents other pages from embedding this one. The page carries its own policy for scripts and styles.
   return { status: 200, type: 'text/html; charset=utf-8', body: text, policy: "frame-ancestors 'none'" };
 }
 
@@ -106,7 +106,7 @@ function comparedRuns(paths: readonly string[], watch: RunWatch): readonly [Comp
   return [read(a), read(b)];
 }
 
-/** The known nights, newest first. A damaged file is reported on the page, so that the runs are still listed. */
+/** Returns the known nights, newest first. A damaged file is reported on the page instead of throwing, so that the runs are still listed. */
 function nightsIn(directory: string): ListedNights {
   try {
     const nights = readPast(directory);
@@ -116,7 +116,7 @@ function nightsIn(directory: string): ListedNights {
   }
 }
 
-/** The address of a night's page. Null if its folder was deleted; the history of nights is kept longer. */
+/** Returns the URL of a night's page, or null if the night's folder was deleted. The history of nights outlives their folders. */
 function pageOf({ id }: PastNight, directory: string): string | null {
   const path = `${id}/${nightFiles.page}`;
   return fileIn(directory, path) === null ? null : addressOf(`nights/${path}`);
@@ -134,15 +134,15 @@ function noSuch(what: string): UsageError {
   return new UsageError('not-found', `there is no ${what} here`);
 }
 
-/** The number of nights that the list shows at first. Further ones are collapsed. */
+/** The number of nights that the list shows initially. The rest are collapsed. */
 const mostOpenNights = 7;
-/** The maximum length of a run's summary in the list, in characters. Only two lines are visible, but the filter also searches the rest. */
+/** The maximum length of a run's summary in the list, in characters. Only two lines are visible, but the filter also searches the hidden text. */
 const mostSentence = 400;
 
 interface ListedNights {
-  /** The nights, newest first. Each has the address of its page if there is one. */
+  /** The nights, newest first, each with the URL of its page if it has one. */
   readonly nights: readonly ShownNight[];
-  /** The reason why the nights cannot be listed; null if they can. */
+  /** Why the nights could not be listed; null if there was no error. */
   readonly trouble: string | null;
 }
 
@@ -151,7 +151,7 @@ interface ShownNight {
   readonly page: string | null;
 }
 
-/** The start page: running tests, nights, and all other runs, newest first. */
+/** Renders the home page: running tests, nights and all other runs, newest first. */
 function renderList(overview: RunsOverview, nights: ListedNights): string {
   return renderDocument({
     title: 'raft-chaos runs',

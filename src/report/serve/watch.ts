@@ -12,22 +12,22 @@ export interface RunsOverview {
   readonly underWay: readonly RunUnderWay[];
   /** All runs that have ended, newest first. */
   readonly runs: readonly ListedRun[];
-  /** A text that changes whenever `runs` changes. */
+  /** An opaque string that changes whenever `runs` changes. */
   readonly version: string;
 }
 
 /**
- * The time in milliseconds without a new entry in the history after which a running test counts as dead. It is long, because recovery and judging may
+ * A running test is presumed dead if its history has not grown for this many milliseconds. The limit is generous because recovery and judging can
  * take a while.
  */
 const mostSilentMs = 20_000;
 /**
- * The time in milliseconds after which a test counts as dead if it has not begun its history. It is long, because the test may have to build an image
- * first.
+ * A test is presumed dead if it has not started its history within this many milliseconds. The limit is generous because the test may have to build
+ * an image first.
  */
 const mostStartingMs = 300_000;
 
-/** The current state of all runs of a project. */
+/** Tracks the current state of all runs in a project. */
 export class RunWatch {
   readonly #list: RunList;
   #underWay: ReadonlyMap<string, LiveRun> = new Map();
@@ -36,7 +36,7 @@ export class RunWatch {
     this.#list = new RunList(directories);
   }
 
-  /** Reads the current state of all runs from their folders. If `again` is true, runs that were complete before are read again, too. */
+  /** Reads the current state of all runs from their folders. If `again` is true, runs already known to be complete are reread as well. */
   look(again = false): RunsOverview {
     const all = this.#list.look(again);
     const underWay = all.filter(isUnderWay).map((run) => {
@@ -50,7 +50,7 @@ export class RunWatch {
     };
   }
 
-  /** Finds a run by its path. Null if the last call of `look` did not find the run. */
+  /** Looks up a run by its path. Returns null if the last call to `look` did not find it. */
   find(path: string): ListedRun | null {
     return this.#list.find(path);
   }

@@ -5,12 +5,12 @@ import { type Operation, type Pair, pairOperations } from '../../history/operati
 import { type Focus, isRead } from '../../system/story.ts';
 import type { RunData } from '../input.ts';
 
-/** The maximum number of operations of an anomaly in the story. An anomaly may cite hundreds, but the first ones are enough to prove it. */
+/** The maximum number of an anomaly's operations to include in the story. An anomaly may cite hundreds, but the first few are enough to prove it. */
 const mostOperations = 8;
 /** The number of earlier writes that are shown to explain a read. */
 const mostRelated = 6;
 
-/** Finds the anomaly that the story explains, and the operations that belong to it. Null for a run without an anomaly. */
+/** Finds the anomaly that the story explains, along with its operations. Returns null if the run has no anomaly. */
 export function focusOf({ results, operations }: RunData): Focus | null {
   const [anomaly] = results.anomalies;
   if (results.valid !== false || anomaly === undefined) return null;
@@ -38,8 +38,8 @@ export function focusOf({ results, operations }: RunData): Focus | null {
 }
 
 /**
- * The last writes to the key of an anomaly, in order to explain its reads. If the anomaly itself contains writes, only writes of values that its
- * reads returned.
+ * Returns the most recent writes to an anomaly's key, which explain its reads. If the anomaly already cites writes, the result is limited to writes
+ * whose values those reads returned.
  */
 function relatedWrites({ details }: Anomaly, all: readonly Pair[], cited: readonly Pair[]): Pair[] {
   const key = details?.['key'] ?? cited.find(({ invocation }) => invocation.key !== undefined)?.invocation.key;
@@ -61,7 +61,7 @@ function relatedWrites({ details }: Anomaly, all: readonly Pair[], cited: readon
   return related.slice(-mostRelated);
 }
 
-/** The written value of a register. For a compare-and-set it is the second of `[from, to]`. */
+/** Returns the value written to a register. For a compare-and-set, this is the second element of `[from, to]`. */
 function valueWritten({ f, value }: Operation): unknown {
   return f === 'cas' && Array.isArray(value) ? value[1] : value;
 }

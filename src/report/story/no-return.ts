@@ -2,15 +2,15 @@ import type { Continuations, NoReturn } from '../../controller/shrink/no-return.
 import type { StoryStep } from '../../system/story.ts';
 import { formatTime } from '../format.ts';
 
-/** The minimum by which a decisive event increases the probability of the failure. A smaller increase may be a coincidence. */
+/** An event counts as decisive if it raises the failure probability by at least this much. A smaller increase could be due to chance. */
 const decisiveShare = 0.3;
 
-/** Whether a single event made the failure inevitable. Otherwise it became gradually more likely. */
+/** Whether a single event made the failure inevitable. If not, the failure became more likely gradually. */
 function isDecisive({ after, before }: NoReturn): boolean {
   return before === null || after.failed / after.count - before.failed / before.count >= decisiveShare;
 }
 
-/** Describes the time from which the failure was inevitable. */
+/** Describes the point at which the failure became inevitable. */
 export function noReturnInWords(noReturn: NoReturn): string {
   const { after, before } = noReturn;
   if (before === null) return `Point of no return: the beginning. From there on, ${shareOf(after)} fail.`;
@@ -24,8 +24,8 @@ function shareOf({ failed, count }: Continuations): string {
 }
 
 /**
- * The step of the story that made the failure inevitable. If there are several in the decisive millisecond, it is the most important one. Null if
- * there are only unimportant ones, or if no single step was decisive.
+ * Returns the story step that made the failure inevitable. If several steps fall in the decisive millisecond, the most important one is chosen.
+ * Returns null if none of them is important, or if no single step was decisive.
  */
 export function decisiveStep(steps: readonly StoryStep[], noReturn: NoReturn): StoryStep | null {
   const { after, before } = noReturn;
@@ -35,7 +35,10 @@ export function decisiveStep(steps: readonly StoryStep[], noReturn: NoReturn): S
   return weightiest !== null && weightiest.weight <= 3 ? weightiest : null;
 }
 
-/** The index of the first step after the point of no return. -1 if no single event was decisive, because the story then does not show the point. */
+/**
+ * Returns the index of the first step after the point of no return. Returns -1 if no single event was decisive, because the story does not show the
+ * point in that case.
+ */
 export function firstAfter(steps: readonly StoryStep[], noReturn: NoReturn): number {
   const { after, before } = noReturn;
   const isShown = before !== null && isDecisive(noReturn);

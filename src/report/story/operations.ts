@@ -17,7 +17,7 @@ export function askedInWords({ process, node, f, key, value }: Operation): strin
   return `Client ${process} asks ${node ?? 'a node'}: ${shortened(asked, 2 * longestValue)}`;
 }
 
-/** Describes the answer to a request, such as `n1 tells client 3: done`. For a read, also tells how the answer is related to the anomaly. */
+/** Describes the response to a request, such as `n1 tells client 3: done`. For a read, also explains how the response relates to the anomaly. */
 export function answerInWords({ invocation, completion }: Pair, anomaly: Anomaly): string {
   const { process, key } = invocation;
   const node = completion?.node ?? invocation.node ?? 'the node';

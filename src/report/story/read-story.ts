@@ -8,7 +8,7 @@ import type { RunData } from '../input.ts';
 import { focusOf } from './focus.ts';
 import { Storyteller } from './storyteller.ts';
 
-/** The steps that led to the first anomaly of a run. Null if the run has no anomaly, or if its folder has no traces. */
+/** Returns the steps that led to a run's first anomaly, or null if the run has no anomaly or its folder has no traces. */
 export async function readStory(folder: string, run: RunData): Promise<Story | null> {
   const focus = focusOf(run);
   const steps = focus === null ? null : await readSteps(folder, run, focus);
@@ -24,8 +24,8 @@ export async function readSteps(folder: string, run: RunData, focus: Focus): Pro
   if (traces.nodes.length === 0) return null;
   const isExact = options.backend === 'sim';
   const storyteller = new Storyteller(focus, (tell) => observer.explain(focus, machinesOf(options), isExact, tell));
-  // Operations of clients are processed with this delay, because answers are compared with the states of the nodes. If a node's clock is slow, its
-  // state would otherwise seem to change too late.
+  // Client operations are processed with this delay because their responses are compared with node state. Without it, a node with a slow clock would
+  // appear to change state too late.
   const delayNs = isExact ? 0 : clockErrorNs;
   const others = tellingsOf(run, focus, storyteller);
   for (;;) {
@@ -38,7 +38,7 @@ export async function readSteps(folder: string, run: RunData, focus: Focus): Pro
   }
 }
 
-/** An upper limit for the difference between the clocks of real nodes, in nanoseconds. */
+/** An upper bound on the clock skew between real nodes, in nanoseconds. */
 const clockErrorNs = 50e6;
 
 interface Telling {
@@ -47,7 +47,7 @@ interface Telling {
 }
 
 /**
- * The events of the history up to the anomaly: faults, crashes and client operations. If the anomaly is a broken rule of the protocol, that event
+ * Returns the history events up to the anomaly: faults, crashes and client operations. If the anomaly is a protocol rule violation, the violation
  * comes last.
  */
 function tellingsOf({ results, operations }: RunData, focus: Focus, storyteller: Storyteller): Telling[] {
@@ -79,8 +79,8 @@ function isCrash(value: unknown): value is NodeCrashValue {
 export const mostSteps = 60;
 
 /**
- * Chooses the steps to show. If there are too many, the most important and latest ones are kept. The story starts with the election of
- * the last leader before the anomaly, or with an older entry that the anomaly is about.
+ * Chooses the steps to show. If there are too many, the most important and most recent are kept. The story starts with the last leader election
+ * before the anomaly, or with an older entry if the anomaly concerns one.
  */
 export function chooseSteps(all: readonly StoryStep[], focus: Focus): Story {
   const beginNs = beginningOf(all, focus);
@@ -100,8 +100,8 @@ function messagesIn(steps: readonly StoryStep[]): number {
 }
 
 /**
- * The time at which the story begins: when the last leader before the anomaly became a candidate. If the anomaly is a broken rule of the protocol,
- * the leader before that one counts.
+ * Returns the story's start time, which is when the last leader before the anomaly became a candidate. If the anomaly is a protocol rule violation,
+ * the previous leader is used instead.
  */
 function beginningOf(all: readonly StoryStep[], { fromNs, rule }: Focus): number {
   const elected = all.filter(({ election, timeNs }) => election === 'won' && timeNs <= fromNs);
@@ -113,20 +113,20 @@ function beginningOf(all: readonly StoryStep[], { fromNs, rule }: Focus): number
   return stood?.timeNs ?? won.timeNs;
 }
 
-/** The steps in which those faults began that were still active at the time `atNs`. */
+/** Returns the starting step of each fault that was still active at `atNs`. */
 function faultsInForce(all: readonly StoryStep[], atNs: number): StoryStep[] {
   const before = all.filter(({ fault, timeNs }) => fault !== undefined && timeNs < atNs);
   return before.filter(({ fault }) => before.filter((step) => step.fault === fault).length === 1);
 }
 
-/** Removes the steps about pre-votes that were soon followed by an election. */
+/** Removes pre-vote steps that were closely followed by an election. */
 function withoutPrevotes(all: readonly StoryStep[]): readonly StoryStep[] {
   const begun = all.filter(({ election }) => election === 'begun').map(({ timeNs }) => timeNs);
   const isFollowed = (askedNs: number): boolean => begun.some((timeNs) => Math.abs(timeNs - askedNs) < 100e6);
   return all.filter(({ election, timeNs }) => election !== 'considered' || !isFollowed(timeNs));
 }
 
-/** Of several similar steps, keeps only the first and the last. */
+/** Keeps only the first and last step in each series of similar steps. */
 function withoutRepetitions(steps: readonly StoryStep[]): StoryStep[] {
   const kept: StoryStep[] = [];
   const open = new Map<string, { at: number; count: number }>();

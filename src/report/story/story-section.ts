@@ -9,18 +9,18 @@ import { type Html, html, type Part, trusted } from '../html.ts';
 import { faultId, operationId } from '../timeline.ts';
 import { decisiveStep, firstAfter, noReturnInWords } from './no-return.ts';
 
-/** The horizontal position of the first node in the diagram, and the distance between two nodes, both in pixels. */
+/** The x position of the first node in the diagram and the spacing between nodes, both in pixels. */
 const firstX = 92;
 const lifelineGap = 46;
 const width = 1030;
 const lineHeight = 17;
-/** The approximate width of a character in pixels, with some margin. */
+/** The approximate width of a character in pixels, including a safety margin. */
 const characterWidth = 6.7;
 const boldWidth = 7.6;
 
 /**
- * Shows the steps that led to an anomaly as a sequence diagram with sentences. Narrow windows only show the sentences. `anomaly` is the
- * id of the anomaly on the page, `noReturn` the point of no return if it is known.
+ * Renders the steps that led to an anomaly as a sequence diagram with captions. Narrow windows show only the captions. `anomaly` is the anomaly's id
+ * on the page, and `noReturn` is the point of no return, if known.
  */
 export function storySection(
   { steps, leftOut }: Story,
@@ -75,7 +75,7 @@ function leftOutInWords({ messages, others }: Story['leftOut']): string {
 
 function diagramSteps(steps: readonly StoryStep[], nodes: readonly string[]): DiagramStep[] {
   return steps.map((step, at) => {
-    // The step of a fault such as a leadership transfer has an empty list of nodes. So the nodes are found by their names in its description.
+    // Some fault steps, such as a leadership transfer, list no nodes. In that case, look for node names in the step's description.
     const concerned = step.nodes.length > 0 ? step.nodes : step.words.split(/[\s,;]+/);
     const [first = 0, ...others] = concerned.map((name) => nodes.indexOf(name)).filter((place) => place >= 0);
     const from = step.from === undefined ? -1 : nodes.indexOf(step.from);
@@ -93,10 +93,7 @@ function diagramSteps(steps: readonly StoryStep[], nodes: readonly string[]): Di
 
 const kindsOfDiagram = { event: 'choice', message: 'deliver', lost: 'drop', crash: 'crash', start: 'recover' } as const;
 
-/**
- * The row of the diagram in which the arrow of a message begins. If no step has the time at which the message was sent, the arrow begins between two
- * rows.
- */
+/** Returns the diagram row in which a message's arrow starts. If no step matches the send time, the arrow starts between two rows. */
 function sentIn(steps: readonly StoryStep[], { sentNs, timeNs }: StoryStep, at: number): number {
   if (sentNs === undefined || sentNs === timeNs) return at;
   const last = steps.findLastIndex((step) => step.timeNs <= sentNs);
@@ -125,7 +122,7 @@ function whereOf({ operation, fault }: StoryStep, anomaly: string): Target | nul
   return operation === undefined ? null : { href: `#${operationId(anomaly, operation)}` };
 }
 
-/** Splits a text into lines of limited length, at spaces if possible. */
+/** Wraps text to a maximum line length, breaking only at spaces. */
 function wrapped(text: string, mostCharacters: number): string[] {
   const lines: string[] = [];
   let line = '';

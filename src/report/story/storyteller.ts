@@ -7,12 +7,12 @@ import { type Focus, isRead, type StoryStep } from '../../system/story.ts';
 import { faultId } from '../timeline.ts';
 import { answerInWords, askedInWords, longestValue } from './operations.ts';
 
-/** The duration from which a read is slow, in nanoseconds. The story tells the beginning of a read only if the read is slow. */
+/** The threshold for a slow read, in nanoseconds. The story shows a read's invocation only if the read is slow. */
 const slowAfterNs = 200e6;
-/** The number of received messages that the story shows before the crash of a node, because one of them is often the cause. */
+/** How many of a node's last received messages the story shows before a crash. One of them is often the cause. */
 const toldBeforeCrash = 3;
 
-/** Builds the story of an anomaly, step by step. Callers pass all events of the history and of the nodes' traces, in the order of time. */
+/** Builds an anomaly's story one step at a time. Callers pass in all history events and node trace events in chronological order. */
 export class Storyteller {
   readonly #steps: StoryStep[] = [];
   readonly #focus: Focus;
@@ -29,7 +29,7 @@ export class Storyteller {
     this.#traces.take(timeNs, event);
   }
 
-  /** Adds the beginning of a fault to the story. `place` is the position of the fault in the results. */
+  /** Adds the start of a fault to the story. `place` is the fault's index in the results. */
   faultBegins({ nemesis, description, hit = [], startTime }: FaultRecord, place: number): void {
     this.#nowNs = startTime;
     const kind = ['kill', 'power'].includes(nemesis) ? 'crash' : 'event';
@@ -42,7 +42,7 @@ export class Storyteller {
     this.#tell({ timeNs, kind: 'event', nodes: hit, words, weight: 3, fault: place });
   }
 
-  /** Adds an unexpected exit of a node to the story. */
+  /** Adds a node's unexpected exit to the story. */
   crashed({ node, cause = 'itself', output }: NodeCrashValue, timeNs: number): void {
     this.#nowNs = timeNs;
     const culprit = outsideCulprit(cause);
@@ -54,7 +54,7 @@ export class Storyteller {
     this.#tell({ timeNs, kind: 'crash', nodes: [node], words, weight: 1, isWrong, isCited: true });
   }
 
-  /** Adds the beginning of a client's operation to the story. Short reads are left out, because their answer repeats the question. */
+  /** Adds the invocation of a client operation to the story. Fast reads are omitted, because their response step already describes the request. */
   asked({ invocation, completion }: Pair): void {
     const { index, node, time = 0 } = invocation;
     this.#nowNs = time;
@@ -78,14 +78,15 @@ export class Storyteller {
     this.#happened(rule.nodes[0], `So the nodes break a rule of their protocol: ${rule.sentence}`, { isWrong: true });
   }
 
-  /** Returns all steps of the story, in the order of time. */
+  /** Returns all of the story's steps in chronological order. */
   finish(): readonly StoryStep[] {
     this.#traces.finish(this.#nowNs);
     return this.#steps.sort((a, b) => a.timeNs - b.timeNs);
   }
 
   /**
-   * The reference from a step of the story to an operation. Empty if the anomaly does not cite the operation, because the page does not show it then.
+   * Returns the link from a story step to an operation. The link is empty if the anomaly does not cite the operation, because the page shows only
+   * cited operations.
    */
   #linkTo(operation: number): Pick<StoryStep, 'operation'> {
     return this.#focus.cited.has(operation) ? { operation } : {};
@@ -97,8 +98,8 @@ export class Storyteller {
   }
 
   /**
-   * Adds a step to the story. If a node did something wrong in this step, the story also shows the last message that the node received before. That
-   * message is often the cause.
+   * Adds a step to the story. If a node misbehaved in this step, the story also shows the last message it received beforehand, since that message is
+   * often the cause.
    */
   #tell(step: StoryStep): void {
     const { kind, isWrong, nodes, timeNs } = step;
@@ -106,7 +107,7 @@ export class Storyteller {
     this.#steps.push(step);
   }
 
-  /** Makes sure that the story shows the last `count` messages that a node has received after the time `sinceNs`. */
+  /** Ensures that the story shows the last `count` messages that a node received after `sinceNs`. */
   #emphasizeMessages(node: string, count: number, sinceNs: number): void {
     let left = count;
     for (let at = this.#steps.length - 1; at >= 0 && left > 0; at--) {

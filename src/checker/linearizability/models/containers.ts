@@ -16,15 +16,15 @@ type Chain = { readonly value: string; readonly rest: Chain } | null;
 interface Order<State> {
   readonly none: State;
   insert(state: State, value: string): State;
-  /** The value that comes out next, and the state without it. Null if the container is empty. */
+  /** Returns the next value to be removed and the remaining state, or null if the container is empty. */
   next(state: State): { readonly value: string; readonly rest: State } | null;
-  /** All values in the order in which they come out. */
+  /** Returns all values in removal order. */
   list(state: State): string[];
 }
 
 interface Queue {
   readonly front: Chain;
-  /** The values that came in last, newest first. */
+  /** The most recently inserted values, newest first. */
   readonly back: Chain;
 }
 
@@ -58,10 +58,10 @@ export const stack: SequentialModel<Chain, ContainerAction> = {
   }),
 };
 
-/** A leftist heap: an immutable priority queue whose versions share most nodes. Null if empty. */
+/** A leftist heap, used as a persistent priority queue whose versions share most of their nodes. Null if empty. */
 type Heap = { readonly value: string; readonly rank: number; readonly left: Heap; readonly right: Heap } | null;
 
-/** A priority queue: the smallest value comes out first. Numbers come before texts. */
+/** A priority queue: the smallest value comes out first. Numbers sort before strings. */
 export const priorityQueue: SequentialModel<Heap, ContainerAction> = {
   name: 'priority-queue',
   summary:
@@ -127,7 +127,7 @@ function containerAction(
     if (outcome === 'ok' && completion?.value === false && invocation.value !== false) return null;
     return { f: 'insert', value: textOf(invocation.value) };
   }
-  // A removal may fail because the container is empty. Then it counts as an observation of the empty container.
+  // A removal that failed because the container was empty counts as an observation of the empty state.
   if (outcome === 'fail') {
     const foundNothing = completion?.error?.code === 'empty' && semantics.failedCas === 'value-differed';
     return foundNothing ? { f: 'empty' } : null;
@@ -188,7 +188,7 @@ function reversed(chain: Chain): Chain {
   return result;
 }
 
-/** Merges two heaps without recursion: down their right spines, then back up. */
+/** Merges two heaps iteratively by walking down their right spines and then rebuilding on the way back up. */
 function merged(a: Heap, b: Heap): Heap {
   const above: NonNullable<Heap>[] = [];
   let [one, other] = [a, b];

@@ -5,10 +5,10 @@ import { textOf } from '../values.ts';
 
 type CounterAction =
   | { readonly f: 'read'; readonly amount: bigint }
-  /** `sum`: the new value of the counter, if the operation returned it. */
+  /** `sum` is the counter's new value, if the operation returned it. */
   | { readonly f: 'add'; readonly amount: bigint; readonly sum: bigint | null };
 
-/** A counter of integers with `add` and `read`. The state is null while its value is unknown. */
+/** An integer counter with `add` and `read`. The state is null while the value is unknown. */
 export const counter: SequentialModel<bigint | null, CounterAction> = {
   name: 'counter',
   summary: 'a whole number with add (increment, decrement: by 1 unless a value is given) and read, by key; 0 at first',

@@ -11,8 +11,8 @@ const names = {
 } as const;
 
 /**
- * A store with one value for each key, which can be deleted. Many clients return an empty text for a missing key, so
- * both count as the same.
+ * A store that holds one value per key and supports deletion. An empty string is treated as a missing key, because many clients return one for
+ * missing keys.
  */
 export const keyValue: SequentialModel<string, RegisterAction> = {
   ...casRegister,

@@ -4,16 +4,13 @@ import { cutInTheMiddle } from '../values.ts';
 
 type KeyValueAction =
   | { readonly f: 'get' | 'put' | 'append'; readonly text: string }
-  /** `differs`: a failed cas that found another string than `from`. */
+  /** `differs` is a failed cas that found a string other than `from`. */
   | { readonly f: 'cas' | 'differs'; readonly from: string; readonly text: string };
 
-/**
- * The value of a key. `=` and a text stand for exactly this text. `~` and a text stand for any value that ends in this text, because the beginning is
- * unknown.
- */
+/** A key's value. `=text` means exactly `text`. `~text` means any value that ends in `text`, and is used when the prefix is unknown. */
 type KeyValueState = `=${string}` | `~${string}`;
 
-/** One string for each key, with get, put, append and cas. Strings are empty at first. */
+/** A store that holds one string per key and supports get, put, append and cas. Strings are initially empty. */
 export const kvAppend: SequentialModel<KeyValueState, KeyValueAction> = {
   name: 'kv-append',
   aliases: ['key-value'],
@@ -26,7 +23,7 @@ export const kvAppend: SequentialModel<KeyValueState, KeyValueAction> = {
   actionKey: (action) => (isCas(action) ? JSON.stringify(action) : `${action.f} ${action.text}`),
   effect: ({ f }) => effects[f],
   pending: (action) => (effects[action.f] === 'observe' ? null : action),
-  // Appends only add to the end of the string, so a later get must return a text that begins with the present one.
+  // Appends only extend the string, so the current string must be a prefix of whatever a later get returns.
   precedes: (state, { f, text }) => f !== 'get' || !state.startsWith('=') || text.startsWith(state.slice(1)),
   anything: '~',
   describeState: (state) =>

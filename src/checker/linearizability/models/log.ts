@@ -3,13 +3,10 @@ import { BadOperation, type LogAction, logReadOf, type Semantics, type Sequentia
 import { decideLog } from '../unique/log.ts';
 import { cutInTheMiddle, textOf } from '../values.ts';
 
-/**
- * The values in a log. `=` and a list stand for exactly these values. `~` and a list stand for any log that ends in these values. Each value follows
- * a comma.
- */
+/** The values in a log, each prefixed with a comma. `=list` means exactly these values. `~list` means any log that ends in these values. */
 type LogState = `=${string}` | `~${string}`;
 
-/** A log with `append` of one value and `read` of all values in order. */
+/** A log in which `append` adds one value and `read` returns all values in order. */
 export const log: SequentialModel<LogState, LogAction> = {
   name: 'log',
   aliases: ['append-only-log'],
@@ -24,7 +21,7 @@ export const log: SequentialModel<LogState, LogAction> = {
   actionKey: (action) => (action.f === 'append' ? `append ${action.value}` : `read ${action.text}`),
   effect: ({ f }) => (f === 'read' ? 'observe' : 'blind'),
   pending: (action) => (action.f === 'read' ? null : action),
-  // Appends only add to the end of the log, so a later read must return a list that begins with the present one.
+  // Appends only extend the log, so the current log must be a prefix of whatever a later read returns.
   precedes: (state, action) => action.f !== 'read' || !state.startsWith('=') || action.text.startsWith(state.slice(1)),
   anything: '~',
   decide: decideLog,

@@ -3,7 +3,7 @@ import type { Pair } from '../../../history/operation.ts';
 import { BadOperation, type Semantics, type SequentialModel } from '../model.ts';
 import { cutInTheMiddle, textOf } from '../values.ts';
 
-/** The reads and writes of a transaction, in order. Names and values are texts made by `textOf`. */
+/** A transaction's reads and writes, in order. Register names and values are strings produced by `textOf`. */
 export type MultiRegisterAction = readonly {
   readonly f: 'read' | 'write';
   readonly register: string;
@@ -11,8 +11,8 @@ export type MultiRegisterAction = readonly {
 }[];
 
 /**
- * The values of the registers. `known` contains the registers whose value differs from `others`, by name. `others` is the value of all other
- * registers; null while it is unknown.
+ * The register values. `others` is the default value, or null while it is unknown. `known` holds the registers whose value differs from the default,
+ * keyed by name.
  */
 interface MultiRegisterState {
   readonly others: string | null;
@@ -26,8 +26,8 @@ export const multiRegister: SequentialModel<MultiRegisterState, MultiRegisterAct
   functions: ['txn'],
   initial: ({ initial = 0 }: Semantics) => {
     if (!isRecord(initial)) return { others: textOf(initial), known: new Map() };
-    // The keys of a JavaScript object are always texts, but the names of registers in a history are mostly numbers. So a key of digits counts as a
-    // number.
+    // JavaScript object keys are always strings, but register names in a history are usually numbers. A key that consists only of digits is therefore
+    // treated as a number.
     const held = Object.entries(initial).map(
       ([name, value]) => [/^\d+$/.test(name) ? name : textOf(name), textOf(value)] as const,
     );
@@ -97,7 +97,7 @@ function step(state: MultiRegisterState, action: MultiRegisterAction): readonly 
   return [known === null ? state : { others, known }];
 }
 
-/** The name of a register without its quotes. */
+/** Strips the quotes from a register name. */
 function plain(register: string): string {
   return register.replace(/^"(.*)"$/, '$1');
 }

@@ -8,7 +8,7 @@ type MutexState = 'free' | 'held' | 'free or held';
 /** An operation on a lock. `refused` is an attempt to acquire the lock while another client held it. */
 type MutexAction = 'acquire' | 'release' | 'refused';
 
-/** A lock with at most one holder at a time. Anybody may release it. */
+/** A lock with at most one holder at a time. Any client may release it. */
 export const mutex: SequentialModel<MutexState, MutexAction> = {
   name: 'mutex',
   summary: 'a lock with acquire, which may find it held, and release, by key; free at first',
@@ -22,7 +22,7 @@ export const mutex: SequentialModel<MutexState, MutexAction> = {
   },
   stateKey: (state) => state,
   actionKey: (action) => action,
-  // A refused acquire changes nothing. But it counts as an update, because explanations would otherwise call it a stale read.
+  // A refused acquire changes nothing, but is classified as an update so that explanations do not call it a stale read.
   effect: () => 'update',
   pending: (action) => (action === 'refused' ? null : action),
   ends,
@@ -35,10 +35,11 @@ export const mutex: SequentialModel<MutexState, MutexAction> = {
 };
 
 /**
- * Interprets refused acquires in the way that a correct lock service may mean them:
- * - Some clients answer null to a refused acquire. Null counts as a refusal if other acquires return more than the name of the owner, such as `OK`.
- * - A refusal during another acquire does not prove that the lock was held. If two clients wait in a queue, each may find the other ahead and give
- *   up. An acquire with an unknown outcome may also still be waiting, or hold the lock until its lease ends.
+ * Interprets refused acquires in a way that allows for how correct lock services behave:
+ * - Some clients return null for a refused acquire. Null is treated as a refusal if other acquires return something besides the owner's name, such as
+ *   `OK`.
+ * - A refusal that overlaps another acquire does not prove that the lock was held. Two clients waiting in a queue may each see the other ahead of it
+ *   and give up. An acquire with an unknown outcome may also still be waiting, or may hold the lock until its lease expires.
  */
 function asMeant(pairs: readonly Pair[]): readonly Pair[] {
   const isNilRefused = pairs.some(isAnswered);

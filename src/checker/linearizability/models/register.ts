@@ -15,8 +15,8 @@ import {
 import { decideRegister } from '../unique/register.ts';
 import { cutInTheMiddle, textOf } from '../values.ts';
 
-// Two special states of a register. `anything`: its value is unknown. `unobserved`: it has a value that no action observes. `textOf` never returns
-// these texts.
+// Two special register states. `anything` means that the value is unknown. `unobserved` represents any value that no action observes. `textOf` never
+// returns either string.
 const anything = '';
 const unobserved = 'unobserved';
 
@@ -129,8 +129,8 @@ function ends(action: RegisterAction): { readonly from: string | null; readonly 
 }
 
 /**
- * Simplifies a history: all values that no action reads or compares become one value. Optional calls that only lead to such a value are dropped,
- * unless a failed cas may depend on them.
+ * Simplifies a history by collapsing all values that are never read or compared into a single value. Optional calls that only produce such a value
+ * are dropped, unless a failed cas may depend on them.
  */
 function reduce(calls: readonly Call<RegisterAction>[], initial: string): Reduced<string, RegisterAction> | null {
   const actions: (RegisterAction | null)[] = [];

@@ -4,7 +4,7 @@ import { decideSet } from '../unique/set.ts';
 import { cutInTheMiddle, textOf } from '../values.ts';
 
 /**
- * The state of a set. `known` tells whether an element is in the set, by the text of the element. `others` tells whether all other elements are
+ * The state of a set. `known` maps an element's string form to whether the element is in the set. `others` says whether all remaining elements are
  * absent or unknown.
  */
 interface SetState {
@@ -12,7 +12,7 @@ interface SetState {
   readonly known: ReadonlyMap<string, boolean>;
 }
 
-/** A set with `add`, `remove`, `contains`, and `read` of all elements. */
+/** A set with `add`, `remove`, `contains`, and a `read` that returns all elements. */
 export const set: SequentialModel<SetState, SetAction> = {
   name: 'set',
   summary:
@@ -62,8 +62,8 @@ function setAction({ invocation, completion }: Pair, semantics: Semantics): SetA
 }
 
 /**
- * Returns the function that assigns each operation to its element, so that elements can be checked separately. Null if an operation reads the whole
- * set.
+ * Returns a function that maps each operation to its element, so that elements can be checked separately. Returns null if any operation reads the
+ * whole set.
  */
 function partition(pairs: readonly Pair[]): ((pair: Pair) => string) | null {
   if (pairs.some(({ invocation }) => invocation.f === 'read')) return null;
@@ -147,7 +147,7 @@ function describe(action: SetAction): { readonly name: string; readonly outcome:
   return { name: f, outcome: `${done} ${what}${how}`, brief: `${f} of ${what}${how}` };
 }
 
-/** The elements that a read returned, sorted. Duplicates are kept, because they show an error: a correct set never returns them. */
+/** Returns a read's elements in sorted order. Duplicates are kept because they indicate a bug: a correct set never returns them. */
 function elementsOf(value: unknown, what: string): readonly string[] {
   if (!Array.isArray(value)) throw new BadOperation(`${what} must be a list`);
   return value.map(textOf).sort();

@@ -1,15 +1,15 @@
 import type { Call } from '../model.ts';
 
 /**
- * An object that only grows and is always read as a whole, such as a log. Each value is added once, and the reads are
- * sorted by the number of values they returned. This determines the order in which values were added.
+ * A grow-only object that is always read in full, such as a log. Each value is added once, so sorting the reads by size reveals the order in which
+ * the values were added.
  */
 export interface Accumulated {
-  /** For each value, the number of the call that added it; -1 if the value was there at first. */
+  /** For each value, the number of the call that added it, or -1 if it was present initially. */
   readonly coming: Int32Array;
-  /** For each value, the index in `reads` of the first read that returned it; `reads.length` if no read did. */
+  /** For each value, the index in `reads` of the first read that returned it, or `reads.length` if no read did. */
   readonly firstSeen: Int32Array;
-  /** The numbers of the reads, sorted by the number of values that they returned, and then by invocation. */
+  /** The reads' call numbers, sorted by how many values each returned and then by invocation time. */
   readonly reads: readonly number[];
 }
 
@@ -19,8 +19,8 @@ export type Arrangement =
   | { readonly kind: 'clash'; readonly calls: readonly number[]; readonly values: readonly number[] };
 
 /**
- * Orders the calls: each value is added just before the first read that returned it. Values that no read returned come
- * last, or not at all if their calls are optional. Then checks whether this order agrees with the times of the calls.
+ * Orders the calls so that each value is added just before the first read that returned it. Values that were never read come last, or are omitted if
+ * their calls are optional. Then checks the result against real-time order.
  */
 export function arranged(
   calls: readonly Call[],
@@ -28,7 +28,7 @@ export function arranged(
   values: readonly number[],
 ): Arrangement {
   const order: number[] = [];
-  /** For each place in the order, the number of the value that is added there; -1 for a read. */
+  /** For each position in the order, the number of the value added there, or -1 for a read. */
   const valueAt: number[] = [];
   let next = 0;
   const addUpTo = (read: number): void => {
@@ -55,12 +55,12 @@ export function arranged(
   return { kind: 'order', order };
 }
 
-/** The contradiction between two calls: the order needs `former` first, but it was invoked after `later` had completed. */
+/** Describes a contradiction between two calls: `former` must come first in the order, but was invoked after `later` completed. */
 function clashOf(order: readonly number[], valueAt: readonly number[], former: number, later: number): Arrangement {
   const places = [former, later];
   const values = [former, later].flatMap((place) => (valueAt[place] === -1 ? [] : [valueAt[place] as number]));
   if (valueAt[former] === -1) {
-    // The first value that was added after the read `former`, but not after `later`.
+    // The first value added after the read `former`. It is only relevant if it does not come after `later`.
     const seenSince = valueAt.findIndex((value, place) => place > former && value !== -1);
     if (seenSince >= 0 && seenSince <= later) {
       places.push(seenSince);

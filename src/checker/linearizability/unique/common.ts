@@ -1,11 +1,11 @@
 import type { Call, Item, Look, Problem } from '../model.ts';
 
-/** A function that does nothing. Checkers regularly call such a function, which checks their time limit. This one is for callers without a limit. */
+/** A no-op `Look`, for callers without a time limit. Checkers call a `Look` periodically to enforce their time limit. */
 export const noLook: Look = () => {};
 
 /**
- * Whether no optional call has a known end. That is true for problems that come directly from a history, but not always for weakened ones, which
- * demand less.
+ * Whether every optional call lacks a completion time. This holds for problems built directly from a history, but not always for weakened problems,
+ * which have fewer constraints.
  */
 export function isPlain(calls: readonly Call[]): boolean {
   for (const { required, completed } of calls) {
@@ -14,7 +14,7 @@ export function isPlain(calls: readonly Call[]): boolean {
   return true;
 }
 
-/** The calls with these numbers, without duplicates, sorted by the time of invocation. */
+/** Returns the calls with these numbers, deduplicated and sorted by invocation time. */
 export function itemsOf<Action>({ calls }: Problem<unknown, Action>, numbers: readonly number[]): Item<Action>[] {
   return [...new Set(numbers)]
     .sort((a, b) => a - b)

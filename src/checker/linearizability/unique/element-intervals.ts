@@ -4,36 +4,38 @@ import { isPlain, itemsOf } from './common.ts';
 import { pairedInLine, pairedInTime } from './pairing.ts';
 
 /**
- * For each inserted element, the times at which it may have entered and left the container. An element enters before it
- * leaves, so these intervals may be shorter than the calls. Moment `m` lies just before event `m` of the history, so a
- * call may take effect at the moments `invoked + 1` to `completed`.
+ * For each inserted element, the intervals in which it may have entered and left the container. An element must enter before it leaves, so these
+ * intervals may be narrower than those of the calls. Moment `m` is the instant just before history event `m`, so a call may take effect at any moment
+ * from `invoked + 1` to `completed`.
  */
 export interface ElementIntervals {
   readonly kind: 'intervals';
   readonly values: readonly string[];
-  /** For each element, the number of the call that inserted it, and of the call that removed it; -1 if it was not removed. */
+  /** For each element, the numbers of the calls that inserted and removed it. `removal` is -1 if the element was never removed. */
   readonly insertion: Int32Array;
   readonly removal: Int32Array;
   /**
-   * For each element, the first and the last moment at which it may enter the container, and at which it may leave it; `never` if it was not removed.
+   * For each element, the earliest and latest moments at which it may enter and leave the container. The moments for leaving are `never` if the
+   * element was not removed.
    */
   readonly firstIn: Int32Array;
   readonly lastIn: Int32Array;
   readonly firstOut: Int32Array;
   readonly lastOut: Int32Array;
-  /** The numbers of the removals that found the container empty. */
+  /** The call numbers of the removals that found the container empty. */
   readonly empties: readonly number[];
-  /** The numbers of the removals that never returned, so that their values are unknown. */
+  /** The call numbers of the removals that never returned, whose values are therefore unknown. */
   readonly takes: readonly number[];
-  /** Whether equal values were inserted. Then it is only a guess which removal took which of them. */
+  /** Whether duplicate values were inserted. If so, the matching of removals to insertions is only a guess. */
   readonly isGuess: boolean;
-  /** A moment after all events of the history. */
+  /** A moment later than every event in the history. */
   readonly never: number;
 }
 
 /**
- * Finds the intervals of all elements. Null if the container was not empty at first. Returns a contradiction if a value was removed before it was
- * inserted, or too often. If equal values were inserted, it guesses which removal took which of them (`pairing.ts`).
+ * Computes the intervals of all elements. Returns null if the container was not initially empty. Returns a contradiction if a value was removed
+ * before it was inserted, or was removed too many times. If duplicate values were inserted, guesses which removal matches which insertion (see
+ * `pairing.ts`).
  */
 export function intervalsOf(problem: ContainerProblem): ElementIntervals | Decision<ContainerAction> | null {
   const { calls, initial, model } = problem;
@@ -69,7 +71,7 @@ export function intervalsOf(problem: ContainerProblem): ElementIntervals | Decis
   return timed(calls, inserted, removed, { empties, takes, isGuess: false });
 }
 
-/** Like `intervalsOf`, for histories in which equal values were inserted. */
+/** Like `intervalsOf`, but for histories that insert duplicate values. */
 function intervalsOfEqual(problem: ContainerProblem): ElementIntervals | Decision<ContainerAction> | null {
   const { calls } = problem;
   const empties: number[] = [];
@@ -108,7 +110,7 @@ function timed(
   removed: Int32Array,
   others: Pick<ElementIntervals, 'empties' | 'takes' | 'isGuess'>,
 ): ElementIntervals {
-  // An optional insertion whose element was never removed is left out, as if it had not happened.
+  // An optional insertion whose element was never removed is treated as if it had not happened.
   const kept: number[] = [];
   for (let value = 0; value < inserted.length; value++) {
     if (calls[inserted[value] as number]?.required || (removed[value] as number) >= 0) kept.push(value);
@@ -145,8 +147,8 @@ function lastEventOf(calls: readonly Call<ContainerAction>[]): number {
 }
 
 /**
- * The calls that prove a contradiction about these elements: their insertions and removals, the calls in `others`, and
- * the removals that never returned.
+ * Returns the calls that prove a contradiction involving these elements: their insertions and removals, the calls in `others`, and all removals that
+ * never returned.
  */
 export function callsOnElements(
   problem: ContainerProblem,
@@ -157,7 +159,7 @@ export function callsOnElements(
   const numbers = isGuess
     ? callsOn(problem, new Set(values.map((value) => texts[value] as string)))
     : values.flatMap((value) => [insertion[value] as number, removal[value] as number]);
-  // A removal that never returned is optional in the proof, because it may have taken another element or none.
+  // A removal that never returned is optional in the proof, because it may have removed a different element or none at all.
   const mayTake = itemsOf(problem, takes).map(({ number, call }) => ({ number, call: { ...call, required: false } }));
   return [
     ...itemsOf(
@@ -169,7 +171,8 @@ export function callsOnElements(
 }
 
 /**
- * The numbers of all insertions and removals of these values. They are needed if it is only a guess which removal took which of several equal values.
+ * Returns the call numbers of all insertions and removals of these values. A proof needs all of them when the matching of removals to duplicate
+ * values is only a guess.
  */
 function callsOn({ calls }: ContainerProblem, texts: ReadonlySet<string>): number[] {
   return [...calls.keys()].filter((call) => {
@@ -179,8 +182,8 @@ function callsOn({ calls }: ContainerProblem, texts: ReadonlySet<string>): numbe
 }
 
 /**
- * The numbers of a few spans that together cover all moments from `first` to `last`. Each step of the search takes the span that reaches furthest.
- * Null if some moment is not covered.
+ * Returns the indices of a small set of spans that together cover every moment from `first` to `last`. Greedily picks the span that reaches furthest
+ * at each step. Returns null if some moment is not covered.
  */
 export function coverOf(
   first: number,

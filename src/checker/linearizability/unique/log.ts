@@ -3,9 +3,8 @@ import { type Accumulated, arranged } from './accumulated.ts';
 import { isPlain, itemsOf, noLook } from './common.ts';
 
 /**
- * Decides logs in which every value was appended once. A read returns the whole log in order, so of any two reads one
- * must be the beginning of the other. Values that no read returned come last. Takes linear time in the total length of
- * the reads.
+ * Decides linearizability for logs in which each value is appended only once. A read returns the whole log in order, so for any two reads, one must
+ * be a prefix of the other. Values that were never read come last. Runs in time linear in the total length of the reads.
  */
 export function decideLog(problem: Problem<unknown, LogAction>, look: Look = noLook): Decision<LogAction> | null {
   const { calls, initial, model } = problem;
@@ -52,7 +51,10 @@ function textsOf(calls: readonly Call<LogAction>[], coming: readonly number[], v
   });
 }
 
-/** The proof that a log is wrong. It consists of the given calls and the appends of these values. All other values are removed from the reads. */
+/**
+ * Builds a proof that the log is not linearizable from the given calls and the appends of the given values. All other values are removed from the
+ * reads.
+ */
 function contradiction(
   problem: Problem<unknown, LogAction>,
   coming: readonly number[],

@@ -1,6 +1,9 @@
 import type { Call, ContainerAction } from '../model.ts';
 
-/** The calls of a container. `coming` and `going` contain the numbers of the insertions and removals of each value, sorted by invocation. */
+/**
+ * The calls on a container. `coming` and `going` map each value to the call numbers of its insertions and removals respectively, sorted by invocation
+ * time.
+ */
 export interface ContainerCalls {
   readonly calls: readonly Call<ContainerAction>[];
   readonly coming: ReadonlyMap<string, readonly number[]>;
@@ -15,15 +18,15 @@ export type PairedInTime =
   | { readonly kind: 'too-many-removals'; readonly value: string };
 
 /**
- * Matches removals to insertions of equal values, in the order in which the removals completed. Each removal takes the insertion that completed first
- * among those that began early enough.
+ * Matches removals to insertions of the same value, processing the removals in completion order. Each removal is matched to the earliest-completing
+ * insertion that began before the removal completed.
  */
 export function pairedInTime({ calls, coming, going }: ContainerCalls): PairedInTime {
   const removed = new Int32Array(calls.length).fill(-1);
   for (const [value, removals] of going) {
     const insertions = coming.get(value) ?? [];
     const endOf = (call: number): number => calls[call]?.completed ?? 0;
-    /** The insertions that began early enough, sorted by completion. Those before the index `taken` are already matched. */
+    /** The insertions that began early enough to be matched, sorted by completion time. Those before index `taken` are already matched. */
     const ready: number[] = [];
     let [taken, next] = [0, 0];
     for (const removal of removals.toSorted((a, b) => endOf(a) - endOf(b))) {
@@ -43,24 +46,24 @@ export function pairedInTime({ calls, coming, going }: ContainerCalls): PairedIn
   return { kind: 'paired', removedBy: removed };
 }
 
-/** The maximum number of open calls that are considered at once. Those with the earliest completion are preferred. */
+/** The maximum number of open calls considered at a time. Calls that complete earlier take priority. */
 const mostLookedAt = 128;
 
 /**
- * Matches removals to insertions of equal values in a FIFO queue, by going through the history in time. Each removal
- * takes its value as late as possible, when it completes. Of equal values it takes the one whose insertion completed
- * first, if possible one that has nothing in front of it. Values in front of it go to other open removals. For a
- * removal that found nothing, the queue is emptied as soon as the open removals could have taken everything.
+ * Matches removals to insertions of the same value in a FIFO queue by replaying the history in chronological order. Each removal takes effect as late
+ * as possible, at its completion. Among duplicates, it picks the value whose insertion completed first, preferring one with nothing ahead of it in
+ * the queue. Any values ahead of it are assigned to other open removals. For a removal that found the queue empty, the queue is drained as soon as
+ * the open removals could have removed every value.
  */
 export function pairedInLine(given: ContainerCalls): Int32Array | null {
   return new Line(given).run();
 }
 
-/** The calls that have begun and are not matched yet, sorted by completion. The time that callers pass must never decrease. */
+/** The calls that have begun but are not yet matched, sorted by completion time. The times passed in by callers must never decrease. */
 class Waiting {
   readonly #calls: readonly Call<ContainerAction>[];
   readonly #gone: Uint8Array;
-  /** The numbers of all calls, sorted by invocation. Those from the index `#next` on have not begun yet. */
+  /** All call numbers, sorted by invocation time. The calls at index `#next` and beyond have not begun yet. */
   readonly #numbers: readonly number[];
   #next = 0;
   readonly #open: number[] = [];
@@ -73,8 +76,8 @@ class Waiting {
   }
 
   /**
-   * The numbers of the calls that are open at the time `now`, sorted by completion. `completedBefore` leaves out calls that completed later. Returns
-   * at most `mostLookedAt` calls.
+   * Returns the numbers of up to `mostLookedAt` calls that are open at time `now`, sorted by completion time. If `completedBefore` is given, only
+   * calls that completed before that time are included.
    */
   open(now: number, completedBefore: number | null = null): number[] {
     this.#openUpTo(now);
@@ -149,8 +152,8 @@ class Line {
   }
 
   /**
-   * Matches a removal to an insertion of the same value. All values in front of it in the queue must be matched to other removals first. Returns
-   * whether that was possible.
+   * Matches a removal to an insertion of the same value. All values ahead of that insertion in the queue must first be matched to other removals.
+   * Returns whether a match was found.
    */
   #take(removal: number, now: number): boolean {
     const same = this.#insideByValue.get(this.#valueOf(removal))?.open(now) ?? [];
@@ -164,8 +167,8 @@ class Line {
   }
 
   /**
-   * Matches all values whose insertion completed before `time` to open removals other than `except`. Changes nothing and returns false if there are
-   * too few removals. `takes` tells whether removals with unknown results may be used.
+   * Matches every value whose insertion completed before `time` to an open removal other than `except`. If there are too few removals, returns false
+   * without changing anything. `takes` controls whether removals with unknown results may be used.
    */
   #takeAll(now: number, time: number, takes: boolean, except = -1): boolean {
     const chosen: (readonly [number, number])[] = [];
@@ -182,7 +185,7 @@ class Line {
     return true;
   }
 
-  /** The number of an open removal that may have taken the value of this insertion, and is not in `except`; -1 if there is none. */
+  /** Returns the call number of an open removal that is not in `except` and may have removed this insertion's value, or -1 if there is none. */
   #openFor(insertion: number, now: number, takes: boolean, except: ReadonlySet<number>): number {
     const open = this.#openByValue.get(this.#valueOf(insertion))?.open(now) ?? [];
     const takers = takes ? [...open, ...this.#takes.open(now)] : open;
@@ -190,7 +193,7 @@ class Line {
   }
 
   #pair(insertion: number, removal: number): void {
-    // If the result of the removal is unknown, the match is not recorded, because the checker assigns such removals later.
+    // Do not record the match if the removal's result is unknown, because the checker assigns such removals later.
     if (this.#given.calls[removal]?.action.f === 'remove') this.#removed[insertion] = removal;
     this.#gone[insertion] = 1;
     this.#gone[removal] = 1;

@@ -3,13 +3,12 @@ import { noLook } from './common.ts';
 import { callsOnElements, coverOf, type ElementIntervals, intervalsOf } from './element-intervals.ts';
 
 /**
- * Decides FIFO queues. Every value is inserted once, or `pairing.ts` guesses which of several equal ones was removed.
+ * Decides linearizability for FIFO queues. If a value is inserted more than once, `pairing.ts` guesses which copy each removal took.
  *
- * First it finds the order of the values: if one value's insertion or removal completed before that of another began,
- * it comes first. If there is no such order, two values contradict each other. Then it merges insertions (as late as
- * possible) with removals (as early as possible), so that the queue is empty as often as possible. If a removal found
- * nothing although some values were certainly in the queue all that time, these values prove the contradiction
- * (patterns by Henzinger, Sezgin and Vafeiadis 2013).
+ * The algorithm first orders the values. One value precedes another if its insertion completed before the other's insertion began, and likewise for
+ * removals. If no such order exists, two values contradict each other. The algorithm then interleaves insertions (as late as possible) with removals
+ * (as early as possible), so that the queue is empty as often as possible. If a removal found the queue empty although the queue must have been
+ * non-empty throughout the call, the values in the queue prove a contradiction. These patterns are from Henzinger, Sezgin and Vafeiadis 2013.
  */
 export function decideQueue(problem: ContainerProblem, look: Look = noLook): Decision<ContainerAction> | null {
   const intervals = intervalsOf(problem);
@@ -25,14 +24,14 @@ export function decideQueue(problem: ContainerProblem, look: Look = noLook): Dec
   return merge(problem, taken, line.values);
 }
 
-/** Assigns removals with unknown results to values that must have left the queue, because later values have left it. */
+/** Assigns removals with unknown results to values that must have been dequeued because later values were. */
 function assignTakes({ calls }: ContainerProblem, intervals: ElementIntervals): ElementIntervals {
   if (intervals.takes.length === 0) return intervals;
   const { removal, lastIn, firstIn, lastOut, never, takes, empties } = intervals;
   const first = Int32Array.from(intervals.firstOut);
   const taken = Int32Array.from(removal);
-  // Each deadline means: all values that entered the queue before the moment `after` had left it by the moment `by`. That is known because a later
-  // value was removed, or because a removal found the queue empty.
+  // A deadline states that every value that entered the queue before moment `after` had left it by moment `by`. It follows from the removal of a
+  // later value, or from a removal that found the queue empty.
   const deadlines: { readonly after: number; readonly by: number }[] = empties.map((call) => ({
     after: (calls[call]?.invoked ?? 0) + 1,
     by: calls[call]?.completed ?? never,
@@ -64,7 +63,7 @@ function assignTakes({ calls }: ContainerProblem, intervals: ElementIntervals): 
 interface Line {
   /** The values in the order in which they enter and leave the queue. Values that were never removed come last. */
   readonly values: Int32Array;
-  /** Two values that contradict each other, because neither can be ahead of the other in the queue; null if there are none. */
+  /** Two values that contradict each other because neither can be ahead of the other in the queue, or null if there is no such pair. */
   readonly clash: readonly number[] | null;
 }
 
@@ -80,7 +79,8 @@ function lineUp({ removal, firstIn, lastIn, firstOut, lastOut, values }: Element
     while (nextOut < going.length && done[going[nextOut] as number] === 1) nextOut++;
     const incoming = byIn[nextIn] as number;
     const outgoing = nextOut < going.length ? (going[nextOut] as number) : incoming;
-    // Of the remaining values, `incoming` has the earliest time limit for entering the queue, and `outgoing` has the earliest one for leaving it.
+    // Among the remaining values, `incoming` has the earliest deadline for entering the queue, and `outgoing` has the earliest deadline for leaving
+    // it.
     let first = incoming;
     if ((firstOut[incoming] as number) > (lastOut[outgoing] as number)) {
       if ((firstIn[outgoing] as number) > (lastIn[incoming] as number)) {
@@ -134,8 +134,8 @@ function merge(
 }
 
 /**
- * Proves that the queue was not empty during a removal that found nothing. For that, it finds values of which at least one was in the queue at each
- * moment.
+ * Proves that the queue was never empty during a removal that reported it empty. The proof is a set of values, at least one of which was in the queue
+ * at every moment of the call.
  */
 function notEmpty(
   problem: ContainerProblem,

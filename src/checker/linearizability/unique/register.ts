@@ -3,11 +3,11 @@ import type { Call, Decision, Look, Problem, RegisterAction } from '../model.ts'
 import { isPlain, itemsOf, noLook } from './common.ts';
 
 /**
- * Decides registers in which every value that was read was written once. A write and its reads form a block, which no
- * other write may interrupt. If the first completion in a block comes before its last invocation, the register holds
- * the value between the two (a forward zone). Otherwise the whole block can happen at one moment between them (a
- * backward zone). An order exists if no two forward zones overlap and no backward zone lies inside a forward one
- * (Gibbons and Korach 1997). A write that nobody read is a backward zone, or is left out if it never completed.
+ * Decides linearizability for registers in which every value that was read was written only once. A write and the reads of its value form a block,
+ * which no other write may interrupt. If a block's first completion precedes its last invocation, the register must hold the value throughout the
+ * interval between them (a forward zone). Otherwise, the whole block can take effect at a single point in that interval (a backward zone). A valid
+ * order exists if no two forward zones overlap and no backward zone lies inside a forward zone (Gibbons and Korach 1997). A write that was never read
+ * forms a backward zone, or is omitted if it never completed.
  */
 export function decideRegister(
   problem: Problem<string, RegisterAction>,
@@ -27,19 +27,22 @@ export function decideRegister(
 }
 
 /**
- * The calls on a register in blocks. A block consists of the write of a value and the reads that returned the value. Block 0 belongs to the initial
- * value, which counts as written before all calls.
+ * A register's calls, grouped into blocks. A block consists of a write and the reads that returned its value. Block 0 is for the initial value, which
+ * is treated as written before all calls.
  */
 class Blocks {
   readonly #calls: Problem<string, RegisterAction>['calls'];
   readonly #count: number;
-  /** For each call, the number of its block; -1 if the call is left out. */
+  /** Each call's block number, or -1 if the call is omitted. */
   readonly #block: Int32Array;
-  /** For each block, the numbers of its write, of the call that completed first, and of the call that was invoked last; -1 if there is none. */
+  /**
+   * For each block, the call numbers of its write, its first call to complete, and its last call to be invoked. An entry is -1 if there is no such
+   * call.
+   */
   readonly #write: Int32Array;
   readonly #firstToEnd: Int32Array;
   readonly #lastToBegin: Int32Array;
-  /** For each block, the time of the first completion, and the time of the last invocation. */
+  /** Each block's first completion time and last invocation time. */
   readonly #end: Float64Array;
   readonly #begin: Float64Array;
   #sorted: Float64Array = new Float64Array();
@@ -57,7 +60,7 @@ class Blocks {
     for (let call = 0; call < calls.length; call++) this.#extend(block[call] as number, call);
   }
 
-  /** Groups the calls into blocks. Null if a value that was read was written twice. */
+  /** Groups the calls into blocks. Returns null if any value that was read was written twice. */
   static of({ calls, initial }: Problem<string, RegisterAction>): Blocks | null {
     const byValue = new Map<string, number>([[initial, 0]]);
     let initialRead = false;
@@ -87,8 +90,8 @@ class Blocks {
   }
 
   /**
-   * Finds a read of a value that was never written, or was written only after the read. Returns the numbers of the read and the write, if there is
-   * one. Null if all reads are possible.
+   * Finds a read of a value that was never written, or was only written after the read. Returns the call numbers of the read and, if it exists, the
+   * write. Returns null if there is no such read.
    */
   impossible(): number[] | null {
     let found: number[] | null = null;
@@ -104,7 +107,7 @@ class Blocks {
     return found;
   }
 
-  /** Sorts the blocks by time. Returns calls that contradict each other if there is no such order, otherwise null. */
+  /** Orders the blocks by time. Returns null on success, or the conflicting calls if no valid order exists. */
   placed(): number[] | null {
     const forward: number[] = [];
     for (let block = 0; block < this.#count; block++) if (this.#isForward(block)) forward.push(block);
@@ -122,7 +125,7 @@ class Blocks {
         const around = this.#lastZoneBefore(zones, begin);
         const zoneEnd = around < 0 ? -1 : (this.#begin[around] as number);
         if (zoneEnd > end) return this.#edges(around, block);
-        // A block that begins within a forward zone comes right after that zone.
+        // A block that begins inside a forward zone is placed directly after that zone.
         at = zoneEnd > begin ? 2 * zoneEnd + 1 : 2 * begin;
       }
       all[block] = keyOf(Math.max(at, 0), block);
@@ -131,7 +134,7 @@ class Blocks {
     return null;
   }
 
-  /** The order of all calls: block by block, each with its write first and then its reads by invocation. */
+  /** Returns all calls in order, block by block. Within a block, the write comes first, followed by the reads in invocation order. */
   order(): Int32Array {
     const starts = new Int32Array(this.#count + 1);
     for (const block of this.#block) if (block >= 0) starts[block + 1] = (starts[block + 1] as number) + 1;
@@ -183,7 +186,7 @@ class Blocks {
     return next === 0 ? -1 : (zones[next - 1] as number);
   }
 
-  /** The numbers of the calls that determine the zones of these blocks. */
+  /** Returns the numbers of the calls that define these blocks' zones. */
   #edges(...blocks: readonly number[]): number[] {
     const calls = blocks.flatMap((block) => [
       this.#write[block] as number,
@@ -195,7 +198,7 @@ class Blocks {
 }
 
 /**
- * A factor that is larger than the number of calls in any history. It combines a time and the number of a block into one number, which is exact for
+ * The multiplier used to pack a time and a block number into one number. It exceeds the number of calls in any history. The packing is exact for
  * times below 2^29.
  */
 const keySpan = 0x1_000_000;

@@ -3,8 +3,8 @@ import { type Accumulated, arranged } from './accumulated.ts';
 import { isPlain, itemsOf, noLook } from './common.ts';
 
 /**
- * Decides sets to which every element is added once and whose reads return all elements. Of any two reads, one must
- * contain the other. Takes linear time in the total size of the reads.
+ * Decides linearizability for sets in which each element is added only once and reads return the whole set. For any two reads, one must be a subset
+ * of the other. Runs in time linear in the total size of the reads.
  */
 export function decideSet(problem: Problem<unknown, SetAction>, look: Look = noLook): Decision<SetAction> | null {
   const { calls, initial, model } = problem;
@@ -54,7 +54,7 @@ export function decideSet(problem: Problem<unknown, SetAction>, look: Look = noL
     }
     const before = line.length - (seenBy(call).length - known);
     if (known === before) continue;
-    // This read lacks an element that a smaller read returned. So neither of the two reads contains the other, which is impossible for a correct set.
+    // This read is missing an element that a smaller read returned. Neither read is a subset of the other, which cannot happen in a correct set.
     const has = new Set(seenBy(call));
     const lacking = line.find((value) => !has.has(elements[value] as string)) as number;
     const smaller = reads[firstSeen[lacking] as number] as number;
@@ -63,7 +63,7 @@ export function decideSet(problem: Problem<unknown, SetAction>, look: Look = noL
     const value = more === undefined ? undefined : byElement.get(more);
     return contradiction([call, smaller], value === undefined ? [lacking] : [lacking, value]);
   }
-  // The elements are sorted by the first read that returned them, and then by the invocation of their adds.
+  // Sort the elements by the first read that returned them, and then by when their adds were invoked.
   line.sort((a, b) => (firstSeen[a] as number) - (firstSeen[b] as number) || a - b);
   for (let value = 0; value < coming.length; value++) if (firstSeen[value] === reads.length) line.push(value);
   const accumulated: Accumulated = { coming: Int32Array.from(coming), firstSeen, reads };
@@ -72,7 +72,7 @@ export function decideSet(problem: Problem<unknown, SetAction>, look: Look = noL
   return contradiction(arrangement.calls, arrangement.values);
 }
 
-/** Removes all other elements from the result of a read. Other calls stay as they are. */
+/** Restricts a read's result to the elements in `texts`. Other calls are returned unchanged. */
 function ofThese({ number, call }: Item<SetAction>, texts: readonly string[]): Item<SetAction> {
   const { action } = call;
   if (action.f !== 'read') return { number, call };

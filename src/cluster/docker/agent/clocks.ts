@@ -10,25 +10,26 @@ import type { NodeProcesses } from './processes.ts';
 import { type ClockShift, type ClockShifts, type NodeTime, trueClocks } from './protocol.ts';
 
 /**
- * Makes the clocks wrong that the node's processes read, whatever they are written in. Programs read the time by functions that the kernel maps into
- * each process (vDSO). The agent replaces them there by those in `node-image/machine-code`. Programs that make the system call themselves, or
- * that are built for 32 bits, keep the true time. So do waits that the kernel measures.
+ * Skews the clocks seen by the node's processes, in any programming language. Programs read the time through the vDSO, a set of functions that the
+ * kernel maps into every process. The agent patches those functions with the code in `node-image/machine-code`. Programs that make the system call
+ * directly and 32-bit programs still see the true time. Waits timed by the kernel are also unaffected.
  */
 export interface NodeClocks {
-  /** Changes the clocks, also for processes that start later. `since` has the shifts so far. Resolves to the new ones. */
+  /** Changes the clocks of current and future processes. `since` holds the shifts applied so far. Resolves to the new shifts. */
   change(since: ClockShifts, change: ClockChange): Promise<ClockShifts>;
   /**
-   * The time that the clock functions of the node's main process return. Another process runs a copy of them. Null if the node does not run.
+   * Returns the time according to the clock functions of the node's main process, by running a copy of them in a helper process. Null if the node is
+   * not running.
    */
   read(): Promise<NodeTime | null>;
   /**
-   * Puts the wall clocks right. Monotonic clocks go at the true speed again, but keep what they are ahead or behind until the process ends,
-   * because they must not go back.
+   * Restores the wall clocks. Monotonic clocks return to normal speed but keep their offset until the process exits, because they must never go
+   * backwards.
    */
   repair(): void;
 }
 
-/** The time between two looks for new programs, whose clocks are still right, in milliseconds. */
+/** The interval in milliseconds between scans for new processes whose clocks have not been patched yet. */
 const lookMs = 20;
 
 export function nodeClocks(processes: NodeProcesses): NodeClocks {
@@ -37,7 +38,10 @@ export function nodeClocks(processes: NodeProcesses): NodeClocks {
   let vdso: Vdso | null = null;
   let witness: Witness | null = null;
 
-  /** Gives these processes the current clocks. A thread in the middle of a clock function would see a mix, so the attempt is repeated then. */
+  /**
+   * Installs the current clock shifts in these processes. Retries if a thread is in the middle of a clock function, because it would see a mix of old
+   * and new state.
+   */
   const install = async (pids: readonly number[], next: () => ClockShifts): Promise<void> => {
     vdso ??= readVdso();
     const functions = vdso;
@@ -64,7 +68,7 @@ export function nodeClocks(processes: NodeProcesses): NodeClocks {
   const keepLooking = async (): Promise<void> => {
     for (;;) {
       await sleep(lookMs);
-      // A process may end while its clocks are changed.
+      // A process may exit while its clocks are being patched.
       await inOrder(look).catch(() => undefined);
     }
   };
@@ -88,7 +92,7 @@ export function nodeClocks(processes: NodeProcesses): NodeClocks {
     repair: () => {
       if (shifts === null || vdso === null) return;
       const monotonic = changedClock(shifts.monotonic, trueNs().monotonic, 1);
-      // The clock shows a little later time during the repair, so that none goes back.
+      // Nudge the clock forward to cover the duration of the repair, so that no process sees time go backwards.
       const ahead = { ...monotonic, offsetNs: monotonic.offsetNs + Math.max(0, shifts.monotonic.gain) * repairNs };
       for (const pid of processes.ids()) {
         const mapping = mappingOf(pid);
@@ -99,7 +103,7 @@ export function nodeClocks(processes: NodeProcesses): NodeClocks {
   };
 }
 
-/** The longest time between reading the clock and repairing a process, in nanoseconds. */
+/** Upper bound on the time between reading the clock and repairing a process, in nanoseconds. */
 const repairNs = 10e6;
 
 function trueNs(): { readonly wall: number; readonly monotonic: number } {
@@ -115,12 +119,15 @@ function changed(since: ClockShifts, { rate = 1 + since.monotonic.gain, jumpMs =
   };
 }
 
-/** The shift of a clock that goes at another speed from now on, without a jump. */
+/** Returns the shift that changes a clock's rate from now on without making it jump. */
 function changedClock({ anchorNs, offsetNs, gain }: ClockShift, nowNs: number, rate: number): ClockShift {
   return { anchorNs: nowNs, offsetNs: offsetNs + (gain === 0 ? 0 : (nowNs - anchorNs) * gain), gain: rate - 1 };
 }
 
-/** The names of the kernel's functions on each processor, in the order of our own, and the instruction that jumps from one to the other. */
+/**
+ * Per-architecture details: the names of the vDSO clock functions, in the same order as our replacements, and the jump instruction that redirects
+ * them.
+ */
 const architectures: Readonly<Partial<Record<string, Architecture>>> = {
   x64: {
     file: 'clock-x86-64.bin',
@@ -145,22 +152,22 @@ const architectures: Readonly<Partial<Record<string, Architecture>>> = {
 interface Architecture {
   readonly file: string;
   readonly functions: readonly string[];
-  /** The instruction that jumps by `distance` bytes, counted from its own start. */
+  /** Encodes a relative jump of `distance` bytes, measured from the start of the instruction. */
   readonly jump: (distance: number) => Buffer;
 }
 
-/** The kernel's clock functions, which are at the same places in all processes, and how to replace them. */
+/** The patch for the vDSO clock functions, which are at the same offsets in every process. */
 interface Vdso {
   readonly code: Buffer;
-  /** The place of the unused end, into which `code` is written. */
+  /** The offset of the unused space at the end of the vDSO, where `code` is written. */
   readonly freeAt: number;
   readonly jumps: readonly { readonly at: number; readonly bytes: Buffer }[];
 }
 
-/** The size of the table of shifts at the start of the code, and the place of the list of its functions. */
+/** The size in bytes of the shift table at the start of the code. This is also the offset of the function table that follows it. */
 const shiftsLength = 48;
 
-/** Reads the clock functions in the agent's own memory, where nobody has replaced them. */
+/** Reads the vDSO from the agent's own memory, where it is unpatched. */
 function readVdso(): Vdso {
   const architecture = architectures[process.arch];
   const mapping = mappingOf(process.pid);
@@ -184,7 +191,7 @@ function readVdso(): Vdso {
   return { code, freeAt, jumps };
 }
 
-/** The functions in a 64-bit ELF image by name, and the end of what is loaded. */
+/** Parses a 64-bit ELF image. Returns its function offsets by name and the end of its loaded segments. */
 function parseElf(image: Buffer): { readonly symbols: ReadonlyMap<string, number>; readonly loadedEnd: number } {
   const word = (at: number): number => Number(image.readBigUInt64LE(at));
   let loadedEnd = 0;
@@ -198,7 +205,7 @@ function parseElf(image: Buffer): { readonly symbols: ReadonlyMap<string, number
   for (let at = dynamicAt; word(at) !== 0; at += 16) tags.set(word(at), word(at + 8));
   const [strings = 0, first = 0] = [tags.get(5), tags.get(6)];
   const symbols = new Map<string, number>();
-  // The table of symbols has no length, but the table of their names follows it directly.
+  // The symbol table has no length field, but the string table follows it directly.
   for (let at = first; at < strings; at += 24) {
     const name = strings + image.readUInt32LE(at);
     symbols.set(image.toString('latin1', name, image.indexOf(0, name)), word(at + 8));
@@ -206,14 +213,14 @@ function parseElf(image: Buffer): { readonly symbols: ReadonlyMap<string, number
   return { symbols, loadedEnd };
 }
 
-/** The memory of a process into which the kernel has mapped its functions. */
+/** The location of the vDSO in a process's memory. */
 interface Mapping {
   readonly pid: number;
   readonly start: number;
   readonly length: number;
 }
 
-/** Null if the process has ended, or if it is built for 32 bits. */
+/** Finds a process's vDSO mapping. Returns null if the process has exited or is 32-bit. */
 function mappingOf(pid: number): Mapping | null {
   try {
     const found = /^([0-9a-f]{9,})-([0-9a-f]+) .*\[vdso\]$/m.exec(readFileSync(`/proc/${pid}/maps`, 'latin1'));
@@ -234,7 +241,9 @@ function isShifted({ jumps }: Vdso, mapping: Mapping): boolean {
   return jumps.every(({ at, bytes }) => peek(mapping, at, bytes.length).equals(bytes));
 }
 
-/** Whether a thread of a halted process is within our functions, or within the first bytes of the kernel's, which a jump replaces. */
+/**
+ * Whether any thread in a halted process is inside our replacement code, or inside the bytes that a jump overwrites at the start of a vDSO function.
+ */
 function isInside({ code, freeAt, jumps }: Vdso, { pid, start }: Mapping): boolean {
   return threadAddresses(pid).some((address) => {
     const place = address - start;
@@ -245,7 +254,7 @@ function isInside({ code, freeAt, jumps }: Vdso, { pid, start }: Mapping): boole
   });
 }
 
-/** The address of the next instruction of each thread. */
+/** Returns each thread's instruction pointer. */
 function threadAddresses(pid: number): number[] {
   return readdirSync(`/proc/${pid}/task`).map((thread) => {
     const fields = readFileSync(`/proc/${pid}/task/${thread}/syscall`, 'latin1').trim().split(' ');
@@ -282,7 +291,7 @@ function withMemory(pid: number, flags: 'r' | 'r+', use: (memory: number) => num
   }
 }
 
-/** A process that tells the time by clock functions which are copied into it. */
+/** A helper process that reports the time using clock functions copied from another process. */
 interface Witness {
   timeBy(functions: Buffer): Promise<NodeTime>;
 }
@@ -298,7 +307,7 @@ function startWitness(): Witness {
     const [nowS = Number.NaN, wallS = Number.NaN] = value.split(' ').map(Number);
     return { nowNs: nowS * 1e9, wallMs: wallS * 1e3 };
   };
-  // The first answer shows that the program has started, and no longer reads the clock.
+  // The first reply confirms that the program has started and is no longer reading the clock.
   const started = ask();
   return {
     timeBy: async (functions) => {

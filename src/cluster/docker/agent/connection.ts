@@ -1,7 +1,7 @@
 import { connect } from 'node:net';
 import type { Sighting } from './protocol.ts';
 
-/** Tries a TCP connection for at most `waitMs`, and closes it at once. */
+/** Attempts a TCP connection with a timeout of `waitMs`, and closes it immediately. */
 export function tryConnection(address: string, port: number, waitMs: number): Promise<Sighting['connection']> {
   return new Promise((resolve) => {
     const socket = connect({ host: address, port });

@@ -4,17 +4,17 @@ import { delayInWords, type Helper, startHelper } from './helper.ts';
 import type { DiskReport } from './protocol.ts';
 
 /**
- * Answers the calls of the node to its disk, which the launcher has told the kernel to hand over. A program in Perl does it
- * (`node-image/disk-faults.pl`). It starts with the first call of a function here, which must come before the start of the node.
+ * Handles the node's disk system calls, which the kernel intercepts on the launcher's behalf. The work is done by a Perl helper
+ * (`node-image/disk-faults.pl`). The helper starts when any of these methods is first called, which must happen before the node starts.
  */
 export interface NodeDisk {
-  /** Impairs the disk in all these ways, and in no others. */
+  /** Replaces the disk's current impairments with the given ones. */
   impair(impairments: readonly DiskImpairment[]): Promise<void>;
-  /** Lets the calls of the node wait from the given one on, counted from 1. 0 lets all go on. */
+  /** Blocks the node's disk calls, starting with call number `call` (one-based). Pass 0 to unblock them. */
   stopAt(call: number): Promise<void>;
-  /** After the end of the node: undoes the writes that it had not synced. */
+  /** Undoes the node's unsynced writes. Call this after the node has exited. */
   lose(): Promise<void>;
-  /** Flips a bit in the file to which the node has written most. Resolves to null if it has written nothing. */
+  /** Flips a bit in the node's most heavily written file. Resolves to null if the node has written nothing. */
   flip(share: number, bit: number): Promise<FlippedBit | null>;
   flipBack(flipped: FlippedBit): Promise<void>;
   report(): Promise<DiskReport>;
@@ -26,7 +26,7 @@ export function nodeDisk(): NodeDisk {
     helper ??= startHelper('disk-faults.pl', [], {
       problem: ['no-disk-faults', 'the disk cannot be hurt'],
       remedy: 'the kernel of the engine needs seccomp user notifications and pidfd_getfd (Linux 5.6 or later)',
-      // Calls of the node would fail from now on. So the pod ends, and the run knows that the system is not to blame.
+      // Without the helper, the node's disk calls would fail. Take down the pod instead, so that the run does not blame the system under test.
       ended: () => process.exit(1),
     });
     return (await helper).ask(request);

@@ -3,20 +3,20 @@ import { createInterface } from 'node:readline';
 import type { Delays } from '../../../base/conditions.ts';
 import { ChaosError } from '../../../base/errors.ts';
 
-/** A program in Perl that does for the agent what Node.js cannot. It answers each request with one line. */
+/** A Perl program that does things the agent cannot do from Node.js. It replies to each request with a single line. */
 export interface Helper {
-  /** Rejects with the program's last error output if it has ended. */
+  /** Sends a request. If the helper has exited, rejects with the tail of its stderr. */
   ask(request: string): Promise<string>;
 }
 
 interface HelperOptions {
-  /** The code and the message of the error if the program ends, and what helps against it. */
+  /** The error code, message and remedy to report if the helper exits. */
   readonly problem: readonly [code: string, message: string];
   readonly remedy: string;
   readonly ended: () => void;
 }
 
-/** Starts a program of the agent's image. Resolves when it is ready, which it says in its first line. */
+/** Starts a helper from the agent's image. Resolves once the helper prints its first line, which signals that it is ready. */
 export async function startHelper(
   program: string,
   words: readonly string[],
@@ -46,7 +46,7 @@ export async function startHelper(
   };
 }
 
-/** The delay in the text format that the helpers read: the kind of delay and its numbers, in seconds. */
+/** Formats a delay for the helpers: its kind, followed by its parameters in seconds. */
 export function delayInWords(delay: Delays): string {
   const { kind, ...numbers } = delay;
   const { ns, minNs, meanNs, maxNs } = numbers as Readonly<Record<string, number | undefined>>;

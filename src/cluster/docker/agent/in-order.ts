@@ -1,4 +1,4 @@
-/** Runs asynchronous functions one after the other, in the order of the calls, even if earlier ones fail. */
+/** Runs async functions one at a time, in call order, even if earlier ones fail. */
 export type SerialQueue = <T>(work: () => Promise<T>) => Promise<T>;
 
 export function serialQueue(): SerialQueue {

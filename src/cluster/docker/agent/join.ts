@@ -1,12 +1,12 @@
 import { type ClientHttp2Stream, constants, type ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
 
-/** Connects a socket with a stream of HTTP/2, in both directions. An orderly end is passed on as such, anything else as a reset. */
+/** Pipes a socket and an HTTP/2 stream to each other. A graceful close is propagated as a graceful close, and anything else as a reset. */
 export function join(socket: Socket, stream: ClientHttp2Stream | ServerHttp2Stream): void {
   socket.setNoDelay(true);
   socket.pipe(stream);
   stream.pipe(socket);
-  // Errors are ignored here, because the socket and the stream both emit `close` after an error.
+  // Errors can be ignored, because both the socket and the stream emit `close` after an error.
   for (const end of [socket, stream]) end.on('error', () => undefined);
   socket.on('close', (failed) => {
     if (failed) stream.close(constants.NGHTTP2_CONNECT_ERROR);

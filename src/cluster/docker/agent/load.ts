@@ -5,13 +5,13 @@ import { join } from 'node:path';
 import { latenessMeter } from '../../../base/real/lateness.ts';
 import type { AgentLoad } from './protocol.ts';
 
-/** Measures how long the machine keeps a node waiting. The result does not depend on the node's program. */
+/** Measures how long machine load stalls a node, independently of the program the node runs. */
 export interface LoadMeter {
-  /** Returns the longest times for which the node had to wait since the last call of `take`. */
+  /** Returns the node's longest stalls since the previous call. */
   take(): AgentLoad;
 }
 
-/** Creates the meter for a node. `threadsOf` returns the directories of the node's threads in `/proc`. */
+/** Creates a load meter for a node. `threadsOf` returns the `/proc` directories of the node's threads. */
 export function loadMeter(threadsOf: () => readonly string[]): LoadMeter {
   const waits = new ThreadWaits();
   const lateness = latenessMeter(() => waits.look());
@@ -27,30 +27,28 @@ export function loadMeter(threadsOf: () => readonly string[]): LoadMeter {
 
 interface ThreadTimes {
   readonly ranMs: number;
-  /** Total time for which the thread was ready to run but had no processor. */
+  /** Total time the thread spent runnable but waiting for a CPU. */
   readonly waitedMs: number;
 }
 
 /**
- * The number of threads whose waiting times for a processor are measured continuously. They are the busiest ones, because a server may have hundreds
- * of threads.
+ * The number of threads whose CPU wait times are sampled continuously. Only the busiest are watched, because a server may have hundreds of threads.
  */
 const mostWatched = 4;
 
 interface Thread {
   readonly times: ThreadTimes;
-  /** The time in milliseconds for which the thread has run recently. Each measurement counts half as much as the next one. */
+  /** The thread's recent CPU time in milliseconds, with exponential decay: each sample has half the weight of the next. */
   readonly lately: number;
 }
 
-/** Measures the longest time for which the busiest thread of the node waits for a processor. Other threads may wait without delaying any answer. */
+/** Measures the longest CPU wait of the node's busiest thread. Other threads can wait without delaying any response. */
 class ThreadWaits {
   #threads = new Map<string, Thread>();
   readonly #watched = new Map<string, { waitedMs: number; worstMs: number }>();
 
   /**
-   * Updates the longest waiting times of the watched threads. The kernel adds a waiting time only when it ends, so a large increase comes from one
-   * long wait.
+   * Updates each watched thread's longest wait. The kernel accounts for a wait only once it ends, so a large increase indicates a single long wait.
    */
   look(): void {
     for (const [name, thread] of this.#watched) {
@@ -61,8 +59,8 @@ class ThreadWaits {
   }
 
   /**
-   * The longest time in milliseconds for which the busiest thread has waited since the last call; null if there are no threads. `names` contains all
-   * current threads.
+   * Returns the busiest thread's longest wait since the previous call, in milliseconds, or null if there are no threads. `names` lists all current
+   * threads.
    */
   takeWorstMs(names: readonly string[]): number | null {
     this.look();
@@ -85,7 +83,7 @@ class ThreadWaits {
   }
 }
 
-/** The running and waiting times of a thread. Null if it has ended, or if the kernel has no such statistics. */
+/** Returns a thread's run and wait times, or null if the thread has exited or the kernel lacks scheduler statistics. */
 function timesOf(thread: string): ThreadTimes | null {
   try {
     const [ranNs, waitedNs] = readFileSync(`${thread}/schedstat`, 'utf8').split(' ').map(Number);
@@ -96,7 +94,7 @@ function timesOf(thread: string): ThreadTimes | null {
   }
 }
 
-/** Measures writes of 4 KiB to the disk that also has the node's data. Each call of `takeWorstMs` starts a new write. */
+/** Times 4 KiB writes to the disk that holds the node's data. Each call to `takeWorstMs` starts a new write, unless one is still in progress. */
 function diskProbe(): { takeWorstMs(): number } {
   const file = open(join(tmpdir(), 'raft-chaos-disk-probe'), 'w');
   const block = new Uint8Array(4096);
@@ -111,7 +109,7 @@ function diskProbe(): { takeWorstMs(): number } {
       await handle.datasync();
       worstMs = Math.max(worstMs, elapsedMs());
     } catch {
-      // Errors are ignored: this test measures slow disks, not full or read-only ones.
+      // Ignore errors: this probe detects slow disks, not full or read-only ones.
     }
     beganMs = null;
   };

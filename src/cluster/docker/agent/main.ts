@@ -1,10 +1,10 @@
 /**
- * The agent of a pod. It injects faults from inside the network and process namespaces that it shares with the node.
+ * A pod's agent. It injects faults from inside the network and PID namespaces that it shares with the node.
  *
- * The agent ends when its standard input closes, which happens when the controller dies. As process 1 of the namespace it ends the node too. Only in
- * a container that the harness did not create, the node keeps running.
+ * The agent exits when its stdin closes, which happens when the controller dies. Because the agent is PID 1 in the namespace, its exit also kills the
+ * node. The exception is a container that the harness did not create, where the node keeps running.
  *
- * Orphaned processes of the node become children of the agent. They remain as zombies until the pod ends.
+ * The node's orphaned processes are reparented to the agent, and remain zombies until the pod stops.
  */
 import { readFileSync } from 'node:fs';
 import { release } from 'node:os';
@@ -23,8 +23,7 @@ import { removeSlowLinks, slowLinks } from './slow-links.ts';
 import { listeningAddresses, outboundAddresses } from './sockets.ts';
 
 /**
- * Whether the harness did not create the node's container. Such a container continues to run, so the agent removes the faults on its links when it
- * exits.
+ * Whether the node's container was created outside the harness. Such a container outlives the agent, so the agent removes its link faults on exit.
  */
 const isGuest = process.env['RAFT_CHAOS_GUEST'] === 'yes';
 const exit = () => {
@@ -35,7 +34,7 @@ const exit = () => {
   }
   process.exit(0);
 };
-// Process 1 ignores signals for which it has no handler.
+// PID 1 ignores signals unless it installs a handler.
 process.on('SIGTERM', exit);
 process.on('SIGINT', exit);
 
@@ -56,7 +55,7 @@ createInterface({ input: process.stdin })
 process.stdin.on('error', () => {
   if (!stays) exit();
 });
-// If replies cannot be written, the controller has ended, so the agent ends as well.
+// A failed write means that the controller is gone, so exit too.
 process.stdout.on('error', exit);
 
 async function serve(request: AgentRequest): Promise<void> {
@@ -71,7 +70,7 @@ async function serve(request: AgentRequest): Promise<void> {
 async function answer(request: AgentRequest): Promise<AgentCalls[AgentOperation]['answer']> {
   switch (request.op) {
     case 'state':
-      // This call waits until the packet filter is ready. Its result is not needed.
+      // Wait for the packet filter to be ready. The result is unused.
       await filter.dropped();
       return {
         nodeVersion: process.version,

@@ -6,12 +6,12 @@ import { type DroppedCounts, type LinkFaultsAt, noLinkFaults } from './protocol.
 
 /** Drops and duplicates packets by address in this network namespace. Calls take effect in order. */
 export interface PacketFilter {
-  /** From now on drops and duplicates the packets that `wanted` selects, and no others. Ignores the conditions in `degraded`. */
+  /** Replaces the current drop and duplication rules with those in `wanted`. Ignores `wanted.degraded`. */
   apply(wanted: LinkFaultsAt): Promise<void>;
-  /** Drops all packets of the pod, or lets those pass again that nothing else drops. */
+  /** Starts or stops dropping all of the pod's packets. Other drop rules are unaffected. */
   silence(isSilent: boolean): Promise<void>;
   dropped(): Promise<DroppedCounts>;
-  /** The number of packets to each address that were sent twice, since these duplications were last changed. */
+  /** Returns the number of duplicated packets per destination address since the duplication rules last changed. */
   duplicated(): Promise<Readonly<Record<string, number>>>;
 }
 
@@ -62,8 +62,8 @@ export function removePacketFilter(): void {
   spawnSync('nft', ['delete', 'table', 'ip', table]);
 }
 
-// Each address has its own counter, which starts when the address is cut off and survives changes to other addresses. The table is deleted first,
-// because an agent that was killed may have left one behind.
+// Each address has its own counter, which starts when the address is blocked and is unaffected by changes to other addresses. The table is deleted
+// first, in case a killed agent left one behind.
 const setUp = `
 add table ip ${table}
 delete table ip ${table}
@@ -77,7 +77,7 @@ add rule ip ${table} input ip saddr @inbound drop
 add rule ip ${table} output ip daddr @outbound drop
 `;
 
-/** The nft commands that change one set of addresses into another. Addresses that are in both sets keep their counters. */
+/** Returns the nft commands that update an address set from `before` to `wanted`. Addresses present in both keep their counters. */
 function difference(set: keyof DroppedCounts, before: readonly string[], wanted: readonly string[]): string[] {
   const gone = before.filter((address) => !wanted.includes(address));
   const added = wanted.filter((address) => !before.includes(address));
@@ -86,7 +86,7 @@ function difference(set: keyof DroppedCounts, before: readonly string[], wanted:
   return [...command('delete', gone), ...command('add', added)];
 }
 
-/** The nft commands after which only packets to the addresses in `wanted` are sent twice. The comment of each rule contains the address. */
+/** Returns the nft commands that replace the duplication rules with those in `wanted`. Each rule stores its address in its comment. */
 function duplicatesIn(before: LinkFaultsAt['duplicated'], wanted: LinkFaultsAt['duplicated']): string[] {
   if (JSON.stringify(before) === JSON.stringify(wanted)) return [];
   const rules = Object.entries(wanted).map(([address, ratio]) => {

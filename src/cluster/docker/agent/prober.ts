@@ -5,22 +5,22 @@ import { measureEchoes } from '../../echoes.ts';
 import { probePort, probePrefix, probeText } from './protocol.ts';
 
 /**
- * Tests which peers' packets arrive here, and sends packets to peers for the same purpose. It uses UDP because a link has one direction:
- * TCP needs both, so it could not tell which one is cut.
+ * Sends probe packets to peers and records which peers' probes arrive. It uses UDP because links are one-way: TCP needs both directions, so it cannot
+ * tell which one is cut.
  */
 export interface Prober {
-  /** Sends packets to the peers repeatedly for `waitMs`. Resolves when that time is over, or as soon as all peers have been heard. */
+  /** Sends probes to the peers repeatedly for `waitMs`. Resolves after that time, or as soon as a probe has arrived from every peer. */
   probe(round: number, peers: readonly string[], waitMs: number): Promise<void>;
   heard(round: number): string[];
-  /** Sends numbered messages of this size to the agent at an address, and measures the echoes. */
+  /** Sends numbered messages of the given size to the agent at `address`, and measures the echoes. */
   echo(address: string, count: number, messageBytes: number): Promise<Echoes>;
 }
 
-/** The time between two test packets to a peer, in milliseconds. Packets are repeated, so that a lost one does not look like a cut. */
+/** The interval between probes to a peer, in milliseconds. Probes are repeated so that a lost packet is not mistaken for a cut link. */
 const repeatMs = 50;
 const roundsKept = 16;
 
-/** The first words of a test message, and of its echo. They have the same length, so both messages have the same size. */
+/** The prefixes of a test message and its echo. They are the same length, so the echo is the same size as the message. */
 const [echoPrefix, echoedPrefix] = ['raft-chaos echo ', 'raft-chaos back '] as const;
 
 interface Round {
@@ -47,7 +47,7 @@ export function prober(): Prober {
       return;
     }
     if (!text.startsWith(probePrefix)) return;
-    // The packet of a peer may arrive before this agent is asked to send its own packets of the same round. Then `roundOf` creates the round.
+    // A peer's probe may arrive before this agent has been asked to start the same round. In that case, `roundOf` creates the round.
     const round = roundOf(Number(text.slice(probePrefix.length)));
     round.heard.add(sender.address);
     round.whenHeard();
@@ -59,14 +59,14 @@ export function prober(): Prober {
       new Promise((resolve) => {
         const round = roundOf(number);
         const send = () => {
-          // The call fails with EPERM if the packet filter drops the packet. That is an expected result.
+          // `send` fails with EPERM if the packet filter drops the packet. This is expected.
           for (const peer of peers) socket.send(probeText(number), probePort, peer, () => undefined);
         };
         round.whenHeard = () => {
           if (peers.every((peer) => round.heard.has(peer))) resolve();
         };
         send();
-        // The packets are sent for the full time, even when all peers have been heard, because the peers may not have heard this node yet.
+        // Keep sending for the full duration even after hearing from every peer, because they may not have heard from this node yet.
         const repeat = setInterval(send, repeatMs);
         setTimeout(() => {
           clearInterval(repeat);
@@ -77,7 +77,7 @@ export function prober(): Prober {
     heard: (number) => [...roundOf(number).heard],
     echo: (address, count, messageBytes) =>
       measureEchoes(realClock(), count, ({ opened, echoed }) => {
-        // Each measurement has its own socket, so that it does not count late echoes of earlier measurements.
+        // Use a separate socket for each measurement, so that late echoes from earlier measurements are not counted.
         const own = createSocket('udp4', (datagram) => {
           echoed([Number.parseInt(datagram.toString('latin1', echoedPrefix.length), 10)]);
         });

@@ -1,14 +1,14 @@
 export interface ProcessStat {
-  /** The state as the kernel's letter: R, S, D, T, Z, ... */
+  /** The kernel's one-letter state code, such as R, S, D, T or Z. */
   readonly state: string;
-  /** The parent's process id. 0 if the parent is outside the current process namespace. */
+  /** The parent's PID, or 0 if the parent is outside the current PID namespace. */
   readonly parent: number;
-  /** Start time in clock ticks since boot. Together with the process id it identifies a process uniquely. */
+  /** Start time in clock ticks since boot. Together with the PID, it uniquely identifies a process. */
   readonly startedTicks: string;
 }
 
 export function parseStat(text: string): ProcessStat | null {
-  // The second field is the program's name in parentheses, which may contain anything. The state is field 3, the start time field 22.
+  // Field 2 is the program name in parentheses, and may contain any character. The state is field 3 and the start time is field 22.
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
   const [state, parent] = fields;
   const startedTicks = fields[19];

@@ -8,18 +8,18 @@ import type { NodeSignal, ProcessSighting } from './protocol.ts';
 
 export interface NodeProcesses {
   /**
-   * Sends a signal to every process of the node. Resolves to their number once the kernel shows them as stopped or resumed. It does not
-   * wait for frozen processes, which show the effect only when thawed, nor for the end of killed ones. Rejects with
-   * `signal-without-effect`.
+   * Sends a signal to all of the node's processes. Resolves to the number of processes signalled, once the kernel reports them as stopped or resumed.
+   * Does not wait for killed processes to exit, or for frozen processes, which react only when thawed. Rejects with `signal-without-effect` on
+   * timeout.
    */
   signal(signal: NodeSignal): Promise<number>;
-  /** The first process of the node's container and its state. Null if there is none. */
+  /** Returns the state of the main process in the node's container, or null if there is no such process. */
   sight(): Promise<ProcessSighting | null>;
-  /** The directories of all threads of the node, such as `/proc/12/task/13`. */
+  /** The `/proc` directories of all the node's threads, such as `/proc/12/task/13`. */
   threads(): string[];
-  /** The process ids of the node. */
+  /** The node's process IDs. */
   ids(): number[];
-  /** Calls `work` while no thread of these processes runs. Afterwards they go on, unless they were paused before. */
+  /** Calls `work` while all threads in these processes are stopped. Afterwards, resumes the processes unless they were already paused. */
   whileHalted<T>(pids: readonly number[], work: () => T): Promise<T>;
 }
 
@@ -28,20 +28,20 @@ interface NodeProcess extends ProcessStat {
 }
 
 const pollMs = 2;
-/** Time limit for the effect of a signal, in milliseconds. A process that is waiting for a slow disk reacts only afterwards. */
+/** How long to wait for a signal to take effect, in milliseconds. A process blocked on a slow disk reacts only once the I/O completes. */
 const effectWithinMs = 8_000;
 /**
- * The time in milliseconds for which a process is watched to find out whether it is frozen. A running node is scheduled many times within this time,
- * if only to send heartbeats.
+ * How long to watch a process to determine whether it is frozen, in milliseconds. A running node is scheduled many times in this interval, if only to
+ * send heartbeats.
  */
 const activitySampleMs = 150;
 
-/** Finds the processes of the node, and sends them signals. Tests can replace `proc` and `send`. */
+/** Finds and signals the node's processes. Tests can override `proc` and `send`. */
 export function nodeProcesses(proc = '/proc', send: (pid: number, signal: NodeSignal) => void = kill): NodeProcesses {
   return {
     signal: async (signal) => {
       const signalled = new Set<number>();
-      // The signal is sent repeatedly, because a process may have forked before the signal reached it.
+      // Rescan in a loop, because a process may have forked before the signal reached it.
       for (const deadline = patientDeadline(effectWithinMs); ; await sleep(pollMs)) {
         const found = living(proc);
         const fresh = found.filter(({ pid }) => !signalled.has(pid));
@@ -64,7 +64,7 @@ export function nodeProcesses(proc = '/proc', send: (pid: number, signal: NodeSi
       const where = frozenIn(proc, main);
       if (where !== null) return { pid, paused: true, detail: `frozen: ${named} in ${where}` };
       if (state === 'R' || readWaitChannel(proc, pid) !== null) return { pid, paused: false, detail: named };
-      // This kernel does not show where a process waits. So the process counts as frozen if none of its threads is scheduled for a while.
+      // This kernel does not expose wait channels, so treat the process as frozen if none of its threads is scheduled for a while.
       const before = switches(proc, pid);
       await sleep(activitySampleMs);
       return switches(proc, pid) === before
@@ -95,7 +95,7 @@ export function nodeProcesses(proc = '/proc', send: (pid: number, signal: NodeSi
   };
 }
 
-/** The threads in this directory that may run an instruction before the process is resumed or thawed. */
+/** Returns the threads in this directory that can still execute instructions without being resumed or thawed. */
 function movingThreads(threads: string): NodeProcess[] {
   return namesIn(threads).flatMap((name) => {
     const stat = parseStat(readOrEmpty(`${threads}/${name}/stat`));
@@ -104,7 +104,7 @@ function movingThreads(threads: string): NodeProcess[] {
   });
 }
 
-/** All running processes of the node. Processes with the agent's mount namespace are left out, because they belong to the agent. */
+/** Returns the node's live processes. Excludes processes in the agent's mount namespace, which belong to the agent. */
 function living(proc: string): NodeProcess[] {
   const mine = readlinkSync(`${proc}/self/ns/mnt`);
   return readdirSync(proc).flatMap((name) => {
@@ -119,7 +119,7 @@ function living(proc: string): NodeProcess[] {
   });
 }
 
-/** The main process of the node: the oldest one whose parent is outside the namespace. Later ones were started with `docker exec`. */
+/** Returns the node's main process: the oldest one whose parent is outside the namespace. Any newer ones were started by `docker exec`. */
 function mainProcess(found: readonly NodeProcess[]): NodeProcess | null {
   const roots = found.filter(({ parent }) => parent === 0);
   roots.sort((a, b) => Number(a.startedTicks) - Number(b.startedTicks) || a.pid - b.pid);
@@ -140,11 +140,10 @@ function shows({ state }: NodeProcess, signal: NodeSignal): boolean {
 }
 
 /**
- * The kernel function in which the cgroup freezer holds a process, or null if the process is not frozen.
+ * Returns the kernel function in which the cgroup freezer has parked a process, or null if the process is not frozen.
  *
- * cgroups version 2 holds it in `do_freezer_trap`, state S. Version 1 holds it in `__refrigerator`, state D, or in `do_signal_stop` if it
- * was stopped before. Since Linux 6.1, version 1 can also freeze a process inside a sleep. This shows as state D in a function that
- * otherwise has state S.
+ * cgroup v2 parks it in `do_freezer_trap` (state S). cgroup v1 parks it in `__refrigerator` (state D), or in `do_signal_stop` if it was already
+ * stopped. Since Linux 6.1, v1 can also freeze a process mid-sleep, which appears as state D in a function that normally has state S.
  */
 function frozenIn(proc: string, { pid, state }: NodeProcess): string | null {
   if (state !== 'D' && state !== 'S') return null;
@@ -158,20 +157,20 @@ const inFreezer = /^(__refrigerator|do_signal_stop|do_freezer_trap|get_signal)\b
 const inInterruptibleSleep =
   /^(futex_|hrtimer_nanosleep|do_nanosleep|ep_poll|do_epoll_wait|do_poll|do_select|do_sigtimedwait)/;
 
-/** The kernel function in which a process waits. Null if the kernel does not show it. */
+/** Returns the kernel function that a process is blocked in, or null if the kernel does not expose it. */
 function readWaitChannel(proc: string, pid: number): string | null {
   const where = readOrEmpty(`${proc}/${pid}/wchan`).trim();
   return where === '' || where === '0' ? null : where;
 }
 
-/** The numbers of context switches of all threads of a process, as a text for comparisons. */
+/** Returns the context switch counts of a process's threads, as a string that can be compared with a later sample. */
 function switches(proc: string, pid: number): string {
   return namesIn(`${proc}/${pid}/task`)
     .map((thread) => readOrEmpty(`${proc}/${pid}/task/${thread}/status`).match(/ctxt_switches:\s*\d+/g))
     .join();
 }
 
-/** The names in a directory. Empty if it does not exist, because the process may have ended. */
+/** Lists a directory. Returns an empty list if it does not exist, because the process may have exited. */
 function namesIn(directory: string): string[] {
   try {
     return readdirSync(directory);

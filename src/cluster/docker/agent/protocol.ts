@@ -10,93 +10,102 @@ import type { FlippedBit } from '../../../system/observer.ts';
 import type { Echoes } from '../../cluster.ts';
 
 /**
- * The protocol between the controller and a pod's agent. Requests arrive on the agent's standard input and replies leave on its standard
- * output, one JSON object per line. A reply has the `id` of its request, and replies may come in any order. Nodes are identified by their
- * IPv4 addresses.
+ * The protocol between the controller and a pod's agent. The agent reads requests from stdin and writes replies to stdout, one JSON object per line.
+ * Each reply carries its request's `id`, and replies may arrive in any order. Nodes are identified by IPv4 address.
  */
 export interface AgentCalls {
-  /** Returns the versions of Node.js, the kernel and nft. Answers once the packet filter is ready. */
+  /** Returns the Node.js, kernel and nft versions. Replies once the packet filter is ready. */
   state: { params: object; answer: AgentState };
-  /** Starts these faults on the node's links, and ends all others. Addresses that stay cut off keep their counters. */
+  /** Replaces the faults on the node's links with the given ones. Addresses that remain blocked keep their counters. */
   links: { params: LinkFaultsAt; answer: null };
-  /** The number of packets that the kernel has dropped for each address since the address was cut off. */
+  /** Returns the number of packets the kernel has dropped for each address since it was blocked. */
   dropped: { params: object; answer: DroppedCounts };
-  /** Counts the packets from each address while the link to it was degraded. Only `duplicated` counts packets in the other direction. */
+  /**
+   * Returns counts of the packets received from each address while its link was degraded. The exception is `duplicated`, which counts outgoing
+   * packets.
+   */
   traffic: { params: object; answer: Readonly<Record<string, LinkTraffic>> };
   /** Sends numbered messages to the agent at an address, and measures the echoes. */
   echo: {
     params: { readonly address: string; readonly count: number; readonly messageBytes: number };
     answer: Echoes;
   };
-  /** Sends test packets to the peers for `waitMs`, or until a packet with the same round number has arrived from each peer. */
+  /** Sends probe packets to the peers for `waitMs`, or until a probe for the same round has arrived from every peer. */
   probe: {
     params: { readonly round: number; readonly peers: readonly string[]; readonly waitMs: number };
     answer: null;
   };
-  /** The addresses whose test packets with this round number have arrived. */
+  /** Returns the addresses from which a probe has arrived in this round. */
   heard: { params: { readonly round: number }; answer: readonly string[] };
-  /** Sends a signal to every process of the node. Returns their number once SIGSTOP or SIGCONT has taken effect. */
+  /**
+   * Sends a signal to all of the node's processes, and returns how many were signalled. For SIGSTOP and SIGCONT, replies once the signal has taken
+   * effect.
+   */
   signal: { params: { readonly signal: NodeSignal }; answer: number };
-  /** Returns the state of the node's process, and tries a connection to one of its ports for `waitMs` milliseconds. */
+  /** Returns the state of the node's process, and tries to connect to one of its ports with a timeout of `waitMs` milliseconds. */
   observe: {
     params: { readonly address: string; readonly port: number; readonly waitMs: number };
     answer: Sighting;
   };
-  /** The addresses to which the node has opened connections, without its own and those of the loopback interface. */
+  /** Returns the addresses that the node has connected to, excluding its own and loopback addresses. */
   outbound: { params: object; answer: readonly Address[] };
-  /** The addresses at which the node accepts connections. */
+  /** Returns the addresses that the node is listening on. */
   listening: { params: object; answer: readonly Address[] };
   /**
-   * Changes the clocks that the node's processes read, now and after a restart of the node. `since` has the shifts so far. Returns the new ones.
+   * Changes the clocks seen by the node's processes. The change persists across node restarts. `since` holds the shifts applied so far. Returns the
+   * new shifts.
    */
   clocks: { params: { readonly since: ClockShifts; readonly change: ClockChange }; answer: ClockShifts };
-  /** The time as a process with the node's clock functions reads it. Null if the node does not run. */
+  /** Returns the time according to the node's clock functions, or null if the node is not running. */
   time: { params: object; answer: NodeTime | null };
-  /** Impairs the node's disk in all these ways, and in no others. Must be called before the node's program is started by the launcher. */
+  /** Replaces the disk's current impairments with the given ones. Must be called before the launcher starts the node's program. */
   disk: { params: { readonly impairments: readonly DiskImpairment[] }; answer: null };
-  /** Lets the node's calls to its disk wait from the given one on, counted from 1. 0 lets all go on. */
+  /** Blocks the node's disk calls, starting with call number `atCall` (one-based). Pass 0 to unblock them. */
   stopDisk: { params: { readonly atCall: number }; answer: null };
   diskReport: { params: object; answer: DiskReport };
-  /** Flips a bit in the file to which the node has written most. `share` is the place in the file, from 0 to 1. Null if it has written nothing. */
+  /**
+   * Flips a bit in the node's most heavily written file. `share` is the relative offset in the file, from 0 to 1. Returns null if the node has
+   * written nothing.
+   */
   flipBit: { params: { readonly share: number; readonly bit: number }; answer: FlippedBit | null };
   flipBack: { params: FlippedBit; answer: null };
   /**
-   * Drops all packets to and from the pod while the power is off. Switching it off is requested twice: `silent` before the node is killed, so that
-   * nobody hears of its end, and `off` afterwards, which undoes the writes that it had not synced.
+   * Drops all packets to and from the pod while the power is off. Powering off takes two requests. `silent` is sent before the node is killed, so
+   * that nothing on the network sees it exit. `off` is sent afterwards, and undoes the node's unsynced writes.
    */
   power: { params: { readonly state: 'silent' | 'off' | 'on' }; answer: null };
-  /** Tells the agent to keep running when its standard input closes, because the pod should outlive the controller. */
+  /** Tells the agent to keep running after its stdin closes, so that the pod can outlive the controller. */
   stay: { params: object; answer: null };
-  /** The longest times for which the machine has kept the node and this agent waiting since the last request of this kind. */
+  /** Returns the longest stalls that machine load has caused the node and this agent since the previous `load` request. */
   load: { params: object; answer: AgentLoad };
 }
 
-/** The longest times for which the machine kept a pod waiting, in milliseconds. */
+/** The longest stalls that machine load caused in a pod, in milliseconds. */
 export interface AgentLoad {
-  /** The longest delay with which a timer in the agent has fired. */
+  /** The maximum lateness of a timer in the agent. */
   readonly timersLateMs: number;
-  /** The longest time for which a thread of the node was ready to run but had no processor. Null if the kernel does not report it. */
+  /** The longest time one of the node's threads was runnable but waiting for a CPU. Null if the kernel does not report it. */
   readonly processorWaitMs: number | null;
-  /** The longest duration of a small synced write to the disk. */
+  /** The maximum latency of a small synced disk write. */
   readonly diskWriteMs: number;
 }
 
 export interface DiskReport {
   readonly counters: DiskCounters;
-  /** The calls that the disk has refused since the node's last start. */
+  /** The number of calls that the disk has failed since the node last started. */
   readonly refusedInLife: number;
-  /** The call that waits and the name of its file, such as `fdatasync of /data/log`. Null if the calls are not stopped. */
+  /** The blocked call and its file, such as `fdatasync of /data/log`. Null if no call is blocked. */
   readonly stoppedAt: string | null;
 }
 
-/** How wrong a clock is. At the true time t it shows t + `offsetNs` + (t - `anchorNs`) * `gain`. */
+/** A clock's deviation from the true time. At true time t, the clock reads t + `offsetNs` + (t - `anchorNs`) * `gain`. */
 export interface ClockShift {
   readonly anchorNs: number;
   readonly offsetNs: number;
   readonly gain: number;
 }
 
-/** The shifts of the clocks that show the date, and of those that never go back. */
+/** The shifts applied to the wall clock and the monotonic clock. */
 export interface ClockShifts {
   readonly wall: ClockShift;
   readonly monotonic: ClockShift;
@@ -105,7 +114,7 @@ export interface ClockShifts {
 const trueClock: ClockShift = { anchorNs: 0, offsetNs: 0, gain: 0 };
 export const trueClocks: ClockShifts = { wall: trueClock, monotonic: trueClock };
 
-/** Monotonic nanoseconds, and milliseconds since 1970. */
+/** A node's monotonic time in nanoseconds, and its wall-clock time in milliseconds since the Unix epoch. */
 export interface NodeTime {
   readonly nowNs: number;
   readonly wallMs: number;
@@ -119,22 +128,22 @@ export interface Sighting {
 }
 
 export interface ProcessSighting {
-  /** The process id as seen inside the pod. */
+  /** The process ID as seen from inside the pod. */
   readonly pid: number;
   readonly paused: boolean;
-  /** The state as the kernel describes it: `S (sleeping)`, `T (stopped)`, `frozen: D (disk sleep) in __refrigerator`. */
+  /** The state as reported by the kernel, such as `S (sleeping)`, `T (stopped)` or `frozen: D (disk sleep) in __refrigerator`. */
   readonly detail: string;
 }
 
-/** Faults on the links of one node, by the addresses of its peers. */
+/** The faults on one node's links, by peer address. */
 export interface LinkFaultsAt {
   /** Packets from these addresses are dropped. */
   readonly inbound: readonly string[];
   /** Packets to these addresses are dropped. */
   readonly outbound: readonly string[];
-  /** The condition of the link for packets from each address, such as their delay and loss. */
+  /** Link conditions such as delay and loss, by source address. */
   readonly degraded: Readonly<Record<string, CombinedCondition>>;
-  /** The share of the packets to each address that are sent twice, from 0 to 1. */
+  /** The fraction of packets to duplicate (0 to 1), by destination address. */
   readonly duplicated: Readonly<Record<string, number>>;
 }
 
@@ -158,7 +167,7 @@ export interface DroppedCounts {
 }
 
 export interface AgentState {
-  /** The version of Node.js in the agent's image. */
+  /** The Node.js version in the agent's image. */
   readonly nodeVersion: string;
   readonly kernel: string;
   readonly nft: string;
@@ -179,7 +188,7 @@ export type AgentReply =
       readonly remedy: string | null;
     };
 
-/** The UDP port for the agents' test packets. The node shares the network namespace, so it cannot use this port. */
+/** The UDP port for the agents' probe packets. The node shares its agent's network namespace, so it cannot use this port. */
 export const probePort = 7999;
 
 export function probeText(round: number): string {

@@ -6,20 +6,21 @@ import { serialQueue } from './in-order.ts';
 import { noTraffic } from './protocol.ts';
 
 /**
- * Delays, loses and reorders packets from chosen addresses, and resets connections in place of answers. The kernel hands the packets to a program
- * in Perl, which starts with the first such fault (`node-image/slow-links.pl`). Calls take effect in order.
+ * Delays, drops and reorders packets from selected addresses, and replaces responses with connection resets. The kernel queues the packets to a Perl
+ * helper (`node-image/slow-links.pl`), which starts on the first such fault. Calls take effect in order.
  */
 export interface SlowLinks {
-  /** Applies these conditions to the packets from each address, and ends all earlier ones. */
+  /** Replaces the current link conditions with the given ones, keyed by source address. */
   apply(degraded: Readonly<Record<string, CombinedCondition>>): Promise<void>;
   /**
-   * The numbers of packets from each address while its link was degraded. `duplicated` is always 0 here, because the packet filter counts duplicates.
+   * Returns counts of the packets received from each address while its link was degraded. `duplicated` is always 0 here, because the packet filter
+   * counts duplicates.
    */
   traffic(): Promise<Readonly<Record<string, LinkTraffic>>>;
 }
 
 const chain = 'RAFT_CHAOS';
-/** The number of the kernel's queue from which the Perl program takes packets. Other programs in the pod hardly use this number. */
+/** The NFQUEUE number that the Perl helper reads packets from. Other programs in the pod are unlikely to use it. */
 const queueNumber = 7999;
 
 export function slowLinks(): SlowLinks {
@@ -55,7 +56,7 @@ export function removeSlowLinks(): void {
   spawnSync('iptables', ['-X', chain]);
 }
 
-/** Makes the kernel hand over the packets from these addresses to the Perl program, and no others. If the program has ended, all packets pass. */
+/** Queues packets from these addresses, and only these, to the Perl helper. If the helper has exited, all packets pass through. */
 async function handOver(addresses: readonly string[]): Promise<void> {
   const rules = addresses.map(
     (address) => `-A ${chain} -s ${address} -j NFQUEUE --queue-num ${queueNumber} --queue-bypass`,

@@ -1,13 +1,13 @@
 import type { Address } from '../../../base/network.ts';
 
-/** The code of a listening socket in the column for the state in `/proc/net/tcp`. */
+/** The state code for a listening socket in `/proc/net/tcp`. */
 const listening = '0A';
 
 /**
- * The addresses to which programs in this network namespace have opened connections, without duplicates. Recently closed connections
- * count too; incoming and internal ones do not.
+ * Returns the distinct addresses that programs in this network namespace have connected to. Includes recently closed connections, but not inbound or
+ * internal ones.
  *
- * `table` is the text of `/proc/net/tcp` and `/proc/net/tcp6`.
+ * `table` is the contents of `/proc/net/tcp` and `/proc/net/tcp6`.
  */
 export function outboundAddresses(table: string): readonly Address[] {
   const connections = socketsIn(table);
@@ -19,9 +19,9 @@ export function outboundAddresses(table: string): readonly Address[] {
   return [...new Map(outbound.map(({ to }) => [`${to.host}:${to.port}`, to])).values()];
 }
 
-/** The addresses at which programs in this network namespace accept connections. `table` is the same as for `outboundAddresses`. */
+/** Returns the addresses that programs in this network namespace are listening on. `table` is as for `outboundAddresses`. */
 export function listeningAddresses(table: string): readonly Address[] {
-  // Docker's own server for names listens in each namespace.
+  // Skip Docker's embedded DNS server, which listens in every namespace.
   return socketsIn(table).flatMap(({ from, state }) =>
     state === listening && from.host !== '127.0.0.11' ? [from] : [],
   );
@@ -37,8 +37,8 @@ function socketsIn(table: string) {
 }
 
 /**
- * Parses an address like `0100007F:1F90`. The four bytes of an IPv4 address are in the processor's byte order; in an IPv6 table they come
- * last. Null for real IPv6 addresses.
+ * Parses an address such as `0100007F:1F90`. The four IPv4 bytes are in host byte order, and come last in the IPv6 table. Returns null for native
+ * IPv6 addresses.
  */
 function endOf(text = ''): Address | null {
   const [address = '', port = ''] = text.split(':');
