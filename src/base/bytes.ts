@@ -2,13 +2,18 @@ import { AssertionError } from './assert.ts';
 import { ChaosError } from './errors.ts';
 
 /**
- * Encodes wire frames and log records. Integers are fixed-width and little-endian. To encode many small messages, reuse one writer with a large
- * capacity: its results share a buffer, and allocating a buffer costs more than writing a frame.
+ * Encodes wire frames and log records. Integers are fixed-width and little-endian.
+ *
+ * To encode many small messages, reuse one writer with a large capacity. Each call to `finish` then returns a view into the same buffer. This is
+ * faster because allocating a buffer costs more than writing a frame.
  */
 export class ByteWriter {
   readonly #capacity: number;
   #buffer: Uint8Array;
-  /** `#start` and `#end` delimit the current result in `#buffer`. Bytes before `#start` belong to earlier results and never change. */
+  /**
+   * The bytes written since the last `finish` occupy [`#start`, `#end`) in the buffer. Earlier bytes have been returned to the caller and never
+   * change.
+   */
   #start = 0;
   #end = 0;
 
@@ -79,7 +84,7 @@ export class ByteWriter {
     return this;
   }
 
-  /** Returns the bytes written since the last `finish` and starts a new result. The caller owns the returned bytes. */
+  /** Returns the bytes written since the last `finish`, without copying them. The writer never modifies them again, so the caller may keep them. */
   finish(): Uint8Array {
     const bytes = this.#buffer.subarray(this.#start, this.#end);
     this.#start = this.#end;
@@ -137,7 +142,8 @@ export class ByteReader {
     const high = u32At(this.#source, at + 4);
     if (high > u53HighMax) throw malformed(`an integer beyond 2^53 at byte ${at}`);
     const low = u32At(this.#source, at);
-    // Arithmetic with `u32Range` yields a floating-point value. V8 would then allocate every term and index that is derived from it on the heap.
+    // Skip the multiplication for values below 2^32. It would yield a floating-point number, and V8 would then heap-allocate every Raft term and log
+    // index derived from that number.
     return high === 0 ? low : high * u32Range + low;
   }
 
@@ -241,7 +247,7 @@ function checkUnsigned(value: number, max: number): void {
 /** Copies all parts into one new array. */
 export function joined(parts: readonly Uint8Array[]): Uint8Array {
   const [only] = parts;
-  // `only` may be a `Buffer`, whose `slice` method returns a view instead of a copy.
+  // Call `Uint8Array`'s `slice` explicitly to get a copy. The part may be a `Buffer`, whose own `slice` returns a view.
   if (only !== undefined && parts.length === 1) return Uint8Array.prototype.slice.call(only);
   const bytes = new Uint8Array(lengthOf(parts));
   let at = 0;

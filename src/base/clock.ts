@@ -31,7 +31,9 @@ export function sleep(clock: Clock, delayMs: number): Promise<void> {
   return clock.promise((resolve) => void clock.setTimer(delayMs, () => resolve()));
 }
 
-/** Wraps a callback-style call in a promise. Intended for startup and for the phases of a run; hot paths use callbacks, which are faster. */
+/**
+ * Wraps a callback-style call in a promise. Use it where speed does not matter, such as during startup. Hot paths use callbacks, which are faster.
+ */
 export function promised<T>(clock: Clock, call: (done: Callback<T>) => void): Promise<T> {
   return clock.promise((resolve, reject) => {
     call((outcome) => (outcome.ok ? resolve(outcome.value) : reject(outcome.error)));
@@ -81,8 +83,8 @@ export function cancellableSleep(clock: Clock): CancellableSleep {
 }
 
 /**
- * Converts a delay from integer nanoseconds to milliseconds for `setTimer`. Clocks round delays up to whole nanoseconds, so this subtracts half a
- * nanosecond to keep floating-point error from adding an extra one.
+ * Converts a delay from integer nanoseconds to milliseconds for `setTimer`. Clocks round delays up to whole nanoseconds, so floating-point error
+ * could turn 100 ns into 101 ns. Subtracting half a nanosecond first prevents that.
  */
 export function delayMsOf(delayNs: number): number {
   return Math.max(0, delayNs - 0.5) / 1e6;

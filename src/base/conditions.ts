@@ -55,7 +55,7 @@ export interface LinkTraffic {
   readonly sent: number;
   /** Transmissions that were lost because the link was cut. */
   readonly dropped: number;
-  /** Messages sent while the link was degraded. Only these can be lost, duplicated or reordered. */
+  /** The number of messages sent while a fault was degrading the link. The counts of lost, duplicated and reordered messages cover only these. */
   readonly messages: number;
   readonly lost: number;
   readonly duplicated: number;
@@ -122,8 +122,8 @@ export interface ClockChange {
 }
 
 /**
- * A probability distribution of delays in integer nanoseconds. Sampling avoids logarithms, whose low-order bits may differ between JavaScript
- * engines.
+ * A probability distribution of delays in integer nanoseconds. To give the same delays on every JavaScript engine, sampling avoids logarithms, whose
+ * low-order bits may differ between engines.
  */
 export type Delays =
   | { readonly kind: 'constant'; readonly ns: number }

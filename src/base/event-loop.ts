@@ -1,13 +1,15 @@
 /**
- * Runs one event, such as a timer, in a simulated process that is unaware of virtual time (an ordinary Node.js program, for example). Each event gets
- * its own turn of Node's event loop, so all ticks and promise continuations that it triggers run before the next event. The returned function is
- * called at the end of the turn.
+ * A wrapper around each event, such as a timer, of a simulated process that is unaware of virtual time (an ordinary Node.js program, for example). It
+ * must call `event` and return a cleanup function.
+ *
+ * Each event gets its own turn of Node's event loop, so the `process.nextTick` callbacks and promise continuations that it triggers run before the
+ * next event. The cleanup function is called at the end of that turn.
  */
 export type Enter = (event: () => void) => () => void;
 
 /** Lets a simulation run code that is unaware of virtual time, such as ordinary Node.js programs. */
 export interface EventLoop {
-  /** Sets the function that runs the process's subsequent events. */
+  /** Runs every subsequent event of the process through the wrapper `enter`. */
   enterBy(enter: Enter): void;
   /** Calls `ended` when the process terminates for any reason. */
   onEnd(ended: () => void): void;

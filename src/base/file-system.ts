@@ -72,8 +72,9 @@ export interface DirectoryEntry {
 /** One process's view of a simulated machine's file system. It is backed by the same simulated disk as the `Disk` interface. */
 export interface FileSystem {
   /**
-   * Makes a synchronous call, which takes effect immediately. The process's clock advances by the duration of the call, and its next event is
-   * deferred until then. The call does not delay data that the process sends during the current event.
+   * Makes a synchronous file system call, which takes effect immediately. To simulate blocking, the process's clock jumps ahead by the call's
+   * duration, and the process handles no further event until that much virtual time has passed. Data that it sends later in the current event still
+   * leaves without this delay.
    */
   now<Name extends keyof FileCalls>(name: Name, ...given: Parameters<FileCalls[Name]>): ReturnType<FileCalls[Name]>;
   /** Makes an asynchronous call. The process continues in the meantime, and `done` receives the result. */

@@ -52,8 +52,8 @@ export interface Listener {
 
 export interface ConnectionEvents {
   /**
-   * Reports the start and end of the host name lookup. Both are reported before `opened`, and never synchronously from `connect`. Networks without
-   * slow lookups need not report them.
+   * Called with true when the host name lookup starts, and with false when it ends. Both calls come before `opened`, and never synchronously from
+   * `connect`. An implementation whose lookups are never slow need not call it.
    */
   lookingUp?(isUnderWay: boolean): void;
   opened(): void;
@@ -71,8 +71,8 @@ export interface Connection {
   /** The number of bytes written but not yet sent. The caller is responsible for keeping it bounded. */
   readonly bufferedBytes: number;
   /**
-   * Sets the event handlers for an accepted connection. Must be called within `accept`. The peer's TLS certificate may not have been verified at that
-   * point, but it has been by the time `received` is called.
+   * Sets the event handlers for an accepted connection. Must be called synchronously from the `accept` callback. Do not trust the peer yet: its TLS
+   * certificate is only guaranteed to have been verified once `received` is called.
    */
   observe(events: ConnectionEvents): void;
   /** Writes all parts in order. Network faults treat them as a single message. */
@@ -141,7 +141,8 @@ export interface TlsNetwork extends Network {
   /** Switches to these certificates for new connections. If they are invalid, throws `bad-certificate` and keeps the previous ones. */
   renew(options: TlsOptions): void;
   /**
-   * Closes connections whose certificates have been replaced and have expired by `wallMs`. Bytes already written by either side are still delivered.
+   * Closes each connection that still uses certificates from before a `renew`, if they have expired by the wall-clock time `wallMs`. Bytes already
+   * written by either side are still delivered.
    */
   endOutdated(wallMs: number): void;
 }

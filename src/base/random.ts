@@ -28,8 +28,8 @@ export interface SeekableRandom extends Random {
 /** A random stream that can be reseeded during a run. After reseeding, the stream and all its forks produce different numbers. */
 export interface RenewableRandom extends SeekableRandom {
   /**
-   * Returns a stream whose numbers depend on the current time rather than on the number of earlier draws. Two runs that differ slightly therefore see
-   * the same latencies and timeouts at the same times.
+   * Returns a stream that is reseeded from the current time every 5 ms. In an ordinary stream, one extra draw shifts all later numbers; here it
+   * affects only the rest of that interval. Two runs that differ slightly therefore still draw the same latencies and timeouts at the same times.
    */
   byMoment(nowNs: () => number): Random;
   /** Reseeds this stream and all its forks. Each new seed is derived from the old seed and `label`. */
@@ -49,8 +49,8 @@ export function seekableRandom(seed: number): SeekableRandom {
 }
 
 /**
- * Creates a stream that produces the same numbers as `seekableRandom` until `renew` is called. It retains references to all its forks, so create a
- * new one for each run.
+ * Creates a random stream that can be reseeded with `renew`. Until then, it produces the same numbers as `seekableRandom`. It keeps all its forks in
+ * memory in order to reseed them, so create a new one for each run.
  */
 export function renewableRandom(seed: number): RenewableRandom {
   const renewals: Renewal[] = [];
@@ -65,7 +65,10 @@ export function renewableRandom(seed: number): RenewableRandom {
 
 type Renewal = (label: string) => void;
 
-/** Creates a random stream. The stream and each of its forks register a reseed function in `renewals`, which is null if the seeds never change. */
+/**
+ * Creates a random stream. To make it reseedable, pass an array as `renewals`: the stream and each of its forks append a function that reseeds them.
+ * Pass null for a fixed seed.
+ */
 function stream(firstSeed: number, renewals: Renewal[] | null, nowNs: (() => number) | null = null): SeekableRandom {
   let seed = firstSeed;
   assert(Number.isInteger(seed) && seed >= 0 && seed <= 0xffffffff, `a seed is a 32-bit unsigned integer, not ${seed}`);
@@ -102,12 +105,15 @@ function stream(firstSeed: number, renewals: Renewal[] | null, nowNs: (() => num
 }
 
 /**
- * The length of the time spans used by `momentGenerator`, in nanoseconds. Each span has its own random sequence. An extra draw perturbs only the rest
- * of its span, so spans are kept short.
+ * How often a time-based random stream is reseeded from the clock, in nanoseconds. An extra draw shifts the numbers only until the next reseeding, so
+ * a short interval keeps two similar runs in step.
  */
 const spanNs = 5e6;
 
-/** Creates a generator whose outputs are hashes of the seed, the current time span and the number of earlier draws in that span. */
+/**
+ * Creates a time-based generator. Time is divided into 5 ms intervals. Each output is a hash of the seed, the current interval and the number of
+ * earlier draws in that interval.
+ */
 function momentGenerator(seed: number, nowNs: () => number): RandomGenerator {
   const key = mixBits(seed);
   let span = -1;

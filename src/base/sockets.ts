@@ -6,8 +6,10 @@ import type { Address } from './network.ts';
  */
 export interface Sockets {
   /**
-   * Listens on a port of this host; port 0 selects a free one. Fails with `EADDRINUSE` if the port is in use. `close` leaves accepted sockets open. A
-   * `Network` listener may use the same port number without conflict. If `reach` is `local`, only programs on the same host can connect.
+   * Listens on a port of this host; port 0 selects a free one. Fails with `EADDRINUSE` if the port is in use. If `reach` is `local`, only programs on
+   * the same host can connect. Closing the listener leaves accepted sockets open.
+   *
+   * These ports are separate from those of the `Network` interface, so both can listen on the same number.
    */
   listen(
     port: number,
@@ -59,9 +61,10 @@ export interface SocketEvents {
   /** The kernel has accepted all written bytes, so `bufferedBytes` is 0 again. */
   drained(): void;
   /**
-   * The connection broke. This is the final event; it is reported at most once and never after `close`. After `ended`, or while reading is paused, a
-   * program discovers a broken connection only when it writes. The error carries the OS error code, such as `ECONNREFUSED`, `ECONNRESET`, `EPIPE` or
-   * `ETIMEDOUT`.
+   * The connection broke. This is the final event; it is reported at most once and never after `close`. The error carries the OS error code, such as
+   * `ECONNREFUSED`, `ECONNRESET`, `EPIPE` or `ETIMEDOUT`.
+   *
+   * A program that is not reading, because it has paused or has already received `ended`, gets this event only when it writes.
    */
   failed(error: ChaosError): void;
 }

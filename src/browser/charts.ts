@@ -102,12 +102,14 @@ function tint(series: Series): void {
   else series.backgroundColor = series.pointStyle === 'crossRot' ? 'transparent' : translucent(colour);
 }
 
-/** Gives a chart's vertical axis a fixed width so that the chart lines up with the node timelines. */
+/** Gives a chart's vertical axis a fixed width, so that its time axis lines up with the per-node timelines on the same page. */
 function fillGutter(scale: Scale): void {
   scale.width = pixels('gutter');
 }
 
-/** A logarithmic axis in milliseconds. Its range always covers the whole run, even when zoomed in. */
+/**
+ * Returns a logarithmic axis for durations in milliseconds. Its range fits all of `values` and stays fixed when the user zooms in on part of the run.
+ */
 export function logarithmicAxis(values: readonly (number | null)[]): Axis {
   const [min, max] = logarithmicRange(values);
   return {

@@ -12,7 +12,7 @@ export function placeOfFocus(elements: Iterable<Element>): number {
   return Array.from<Element | null>(elements).indexOf(document.activeElement);
 }
 
-/** The JSON data that the generator embedded in the page. */
+/** Returns the JSON data that was embedded in the HTML page when it was generated. */
 export function pageData<Data>(): Data {
   return JSON.parse(byId('page-data').textContent);
 }

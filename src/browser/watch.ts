@@ -41,7 +41,10 @@ async function ask<Answer>(address: string): Promise<Answer> {
   return response.json();
 }
 
-/** The HTML last assigned to each element. Comparing against `innerHTML` would not work, because the browser may serialize it differently. */
+/**
+ * The HTML last assigned to each element, kept in order to skip updates that change nothing. `innerHTML` cannot be used for that comparison, because
+ * the browser may serialize the same HTML differently.
+ */
 const given = new WeakMap<HTMLElement, string>();
 
 /** Replaces an element's content while preserving focus. The server has already escaped all text in `html`. */

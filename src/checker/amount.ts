@@ -9,17 +9,18 @@ export interface AskedLoad {
 }
 
 /**
- * The number of successful operations a run needs for a verdict. In ten runs with planted stale reads, the bug showed up in none after 25 successes,
- * in four after 50, and in nine after 100.
+ * The number of successful operations a run needs before it can be judged valid. With fewer, bugs go unnoticed. In an experiment with ten runs and a
+ * planted stale-read bug, no run had caught it after 25 successes, four had after 50, and nine after 100.
  */
 const enough = 50;
-/** The rate of successful operations per second that a short run needs for a verdict, since it cannot reach the `enough` total. */
+/** A short run cannot reach the usual minimum of 50 successful operations. It needs only this many per second of run time. */
 const enoughPerSecond = 2;
 const leastShare = 0.05;
 
 /**
- * Downgrades the result of `checkProgress` to `unknown` if too few operations succeeded to support a verdict. The threshold is relaxed if the clients
- * attempted only a few operations, at least half of them succeeded, and the machine was not too busy.
+ * Downgrades a valid result of `checkProgress` to `unknown` if too few operations succeeded to trust it. A run normally needs 50 successes, and
+ * always at least 5% of its attempts. A short or low-rate run needs fewer than 50. It is also enough if half of the attempts succeeded, unless the
+ * machine was too busy to generate the requested load.
  */
 export function withEnough(progress: CheckerResult, { seconds, rate, isMachineTooBusy }: AskedLoad): CheckerResult {
   const { attempted, answered } = progress.stats as { readonly attempted: number; readonly answered: number };

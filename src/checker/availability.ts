@@ -14,9 +14,11 @@ export interface AvailabilityOptions {
 }
 
 /**
- * Measures availability: the success rate per window, the longest outage, and the recovery time for each fault. Recovery is measured from both the
- * injection and the end of the fault, until an operation invoked after that point succeeds. Anomalies are reported only for limits that are set.
- * Operations that were never sent are ignored.
+ * Measures availability: the success rate per time window, the longest outage, and two recovery times for each fault. One runs from the fault's
+ * injection and the other from its end. Each lasts until a newly invoked operation succeeds.
+ *
+ * These are only statistics unless `maxOutageMs` or `minOkShare` is set, in which case a violated limit is an anomaly. Operations that were never
+ * sent are ignored.
  */
 export function checkAvailability(history: readonly Operation[], options: AvailabilityOptions = {}): CheckerResult {
   const { windowMs = 1000, maxOutageMs = Number.POSITIVE_INFINITY, minOkShare = 0 } = options;

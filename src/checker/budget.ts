@@ -1,6 +1,9 @@
 /** Resource limits for a search. If any is reached, the verdict is `unknown`. */
 export interface Budget {
-  /** Whether the time limit has been reached. Called before each model step, so that a slow model cannot overrun the limit. */
+  /**
+   * Whether the time limit has been reached. A search calls this each time it applies an operation to the model, so that even a slow model cannot
+   * overrun the limit.
+   */
   deadlineReached(): boolean;
   /** The time limit in milliseconds, used only in messages. `deadlineReached` enforces it. */
   readonly timeMs?: number;

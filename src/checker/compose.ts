@@ -67,10 +67,12 @@ function placeOf(thrown: unknown): string {
 const listedKeys = 10;
 
 /**
- * Creates a checker that checks each key's operations separately. Operations without a key, such as nemesis operations, are included in every key's
- * history. The verdict is false if it is false for any key, and otherwise unknown if it is unknown for any key. A key with no acknowledged operations
- * cannot have lost anything, so an `unknown` verdict for such a key is ignored unless that would leave no keys. Anomalies name their key, and
- * operations keep their original indices. A history without keys is checked as a whole.
+ * Creates a checker that runs `checker` on each key's operations separately. Operations without a key, such as nemesis operations, are included in
+ * every key's history. A history without keys is checked as a whole. Anomalies name their key, and operations keep their original indices.
+ *
+ * The verdict is false if it is false for any key, and otherwise unknown if it is unknown for any key. There is one exception: an `unknown` verdict
+ * is ignored for a key with no acknowledged writes, because such a key cannot have lost anything. If all keys are like that, the verdict stays
+ * unknown.
  */
 export function independently(checker: Checker): Checker {
   return (history) => {

@@ -24,9 +24,9 @@ export interface NodeCrashValue {
 }
 
 /**
- * Checks that no node exited except as a result of a fault. A node that crashes or exceeds its memory limit makes the run invalid, even if the other
- * nodes compensate. The exception is a system that relies on a supervisor, provided that the node was restarted. If the machine or a person killed
- * the node, the verdict is `unknown`.
+ * Checks that no node exited except as a result of a fault. A node that crashes or exceeds its memory limit makes the run invalid, even if the
+ * cluster keeps working. An exit is tolerated if the node was then restarted, which is done only for systems that are meant to run under a
+ * supervisor. If the node was killed from outside, by a person or because the machine ran out of memory, the verdict is `unknown`.
  */
 export function checkCrashes(history: readonly Operation[]): CheckerResult {
   const ends = history.filter(({ f, type, process }) => process === 'nemesis' && f === 'node-crash' && type === 'info');

@@ -3,14 +3,14 @@ import { type Operation, type Pair, pairOperations } from '../history/operation.
 import type { FaultRecord } from './verdict.ts';
 
 /**
- * Extracts the faults from a history. For each fault, a nemesis named `X` records two calls whose values share the same `fault` field:
- * - `start-X` is invoked with `{"fault","description","leavesQuorum","hit","hub","leader","nodeCount","target"}`. It completes with
- *   `{"fault","evidence","effective"}` once the fault is active.
- * - `stop-X` is invoked with `{"fault"}`. It completes with the same fields as `start-X` once the fault is healed, or with `"stillInForce":true` if
- *   healing failed.
+ * Extracts the faults from a history. A nemesis named `X` records two calls for each fault, linked by the `fault` field in their values:
+ * - `start-X` injects the fault. It is invoked with `{"fault","description","leavesQuorum","hit","hub","leader","nodeCount","target"}` (see
+ *   `FaultRecord`). It completes with `{"fault","evidence","effective"}` once the fault is active.
+ * - `stop-X` heals the fault. It is invoked with `{"fault"}`. It also completes with `{"fault","evidence","effective"}`, or with
+ *   `"stillInForce":true` if healing failed.
  *
- * Faults may overlap. A fault took effect if either completion says so, because some evidence is only available during the fault and some only
- * afterwards. A fault whose `start-X` never completed counts as ineffective. A fault that was never healed has no end time.
+ * Faults may overlap. A fault took effect if either completion has `"effective":true`, because some evidence is only available during the fault and
+ * some only afterwards. A fault whose `start-X` never completed counts as ineffective. A fault that was never healed has no end time.
  */
 export function faultsOf(history: readonly Operation[]): FaultRecord[] {
   const starts = new Map<string, Pair>();

@@ -36,7 +36,8 @@ export function healthyWindows(history: readonly Operation[], shortestNs: number
 }
 
 /**
- * The name of the nemesis operation that completes once every node has served a client. Until then, the system may take arbitrarily long to start.
+ * The name of the nemesis operation that marks the end of startup. It completes once every node has served a client. The time before that is not
+ * checked for progress, because a system may take arbitrarily long to start.
  */
 export const firstOperations = 'first-operations';
 
@@ -47,8 +48,8 @@ function timeUnderLoad(history: readonly Operation[]): { readonly beginNs: numbe
     : history.find(({ process }) => process !== 'nemesis');
   const isOver = ({ f, process, index, type, value }: Operation): boolean => {
     if (process !== 'nemesis') return false;
-    // A crash ends the period under load, because the history does not show which nodes are healthy afterwards. A crash before the load starts is
-    // ignored if the node was restarted.
+    // Look for healthy windows only up to the first unexpected node crash, because the history does not show which nodes are healthy afterwards. A
+    // crash during startup does not count if the node was restarted.
     const isUpAgain = recordOf(value)['restart'] !== undefined && index < (first?.index ?? 0);
     return f === 'recovery' || (f === 'node-crash' && type === 'info' && !isUpAgain);
   };
@@ -58,7 +59,8 @@ function timeUnderLoad(history: readonly Operation[]): { readonly beginNs: numbe
 
 /**
  * Whether a majority of nodes can make progress while all of these faults are active. Faults that each leave a quorum may not leave one in
- * combination: they may affect too many nodes, or the hub that connects the other nodes.
+ * combination. Together they may affect too many nodes. Or a partition may leave a single node (the hub) connecting the others, and another fault may
+ * hit that node.
  */
 function leaveQuorumTogether(faults: readonly FaultRecord[]): boolean {
   const hit = nodesHit(faults);
@@ -66,8 +68,9 @@ function leaveQuorumTogether(faults: readonly FaultRecord[]): boolean {
   const nodeCount = Math.max(0, ...faults.map((fault) => fault.nodeCount ?? 0));
   if (!faults.every((fault) => fault.leavesQuorum)) return false;
   if (hubs.size > 1 || [...hubs].some((hub) => hit.has(hub))) return false;
-  // The hub is the only link between the other nodes. It may lack entries that a leader on one side has committed. If that leader dies, the nodes
-  // that hold those entries will not vote for the hub.
+  // In a partial partition, one node (the hub) may be the only link between two sides. Combined with another fault, this can block elections even
+  // though a majority is connected. For example, a leader on one side commits entries that the hub lacks, and then dies. Only the hub can reach a
+  // majority, but the nodes that have those entries will not vote for it.
   if (hubs.size > 0 && faults.filter((fault) => (fault.hit ?? []).length > 0).length > 1) return false;
   return nodeCount === 0 || nodeCount - hit.size > nodeCount / 2;
 }

@@ -41,7 +41,9 @@ export function judgeInOnePass(history: Iterable<Operation>, name: string, check
   return together({ [name]: result }, passing.overview);
 }
 
-/** Yields a history's operations one at a time, and adds each to an `Overview`. */
+/**
+ * Passes a history's operations through to a checker one at a time. Along the way, it collects the faults and statistics that the final results need.
+ */
 class Passing implements Iterable<Operation> {
   readonly overview = new Overview();
   readonly #source: Iterator<Operation>;
@@ -92,8 +94,8 @@ function together(
 }
 
 /**
- * Appends the client's error to each anomaly that involves a refused operation. The client claims that such an operation had no effect. If that claim
- * is wrong, the system itself may be correct.
+ * Appends the client's error to each anomaly that involves an operation reported as refused. The checkers assume that a refused operation had no
+ * effect. If the client misclassified the error, the anomaly may be a bug in the client rather than in the system under test.
  */
 function withRefusals(result: CheckerResult, overview: Overview): CheckerResult {
   const anomalies = result.anomalies.map((anomaly) => {
@@ -175,7 +177,7 @@ function lossInWords(lost: number, ofTransactions: number, overview: Overview): 
   return `${subject} were lost (${lost} of ${acknowledged}${of}).`;
 }
 
-/** Counts anomalies by kind, including unlisted ones. */
+/** Counts anomalies by kind, including those that a checker only counted and did not describe individually. */
 function countsOf(results: readonly CheckerResult[]): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
   const count = (kind: string, more: number): void => void counts.set(kind, (counts.get(kind) ?? 0) + more);
@@ -220,7 +222,7 @@ function judgeGuards(overview: Overview, faults: readonly FaultRecord[]): Checke
   return result(true, `${succeeded} of ${attempted} operations succeeded${idle}`);
 }
 
-/** Whether the history records a fault's effect. Histories from other tools only record that a fault occurred. */
+/** Whether the history says if this fault took effect. Histories from other tools do not: they only record that a fault was injected. */
 function isDescribed({ operations }: FaultRecord, { nemesis }: Overview): boolean {
   const value = nemesis.get(operations[0] ?? 0)?.value;
   return typeof value === 'object' && value !== null && 'fault' in value;

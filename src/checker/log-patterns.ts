@@ -50,7 +50,7 @@ export const crashPatterns: readonly LogPattern[] = [
 export interface NodeLogsValue {
   readonly logs: number;
   readonly lines: number;
-  /** The first matching lines of each kind. */
+  /** The first few matching lines for each kind of anomaly, such as `crash`. */
   readonly failing: readonly FailingLine[];
   /** The number of matching lines omitted from `failing`, by kind. */
   readonly unlisted: Readonly<Record<string, number>>;

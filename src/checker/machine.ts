@@ -21,8 +21,8 @@ export interface Tolerance {
   readonly nodesMs: number;
   readonly controllerMs: number;
   /**
-   * The delay in milliseconds above which all operations are assumed to slow down in proportion to the delay. Omitted if the nodes' timeouts are
-   * known, because in that case nodes tolerate delays of up to `nodesMs`.
+   * The delay in milliseconds above which an overloaded machine is assumed to slow the run proportionally. For example, at twice this delay, half of
+   * the time counts as lost. Omitted if the nodes' timeouts are known, because the nodes then tolerate any delay up to `nodesMs`.
    */
   readonly slowedFromMs?: number;
   /** Advice shown to users whose machine exceeded these limits, written as full sentences. */
@@ -104,8 +104,8 @@ function isFigures(value: unknown): value is Figures {
 }
 
 /**
- * Returns the fraction of a measurement interval, from 0 to 1, that counts as lost because the machine was overloaded. The fraction depends on the
- * longest delay.
+ * Returns the fraction of a measurement interval, from 0 to 1, that counts as lost because the machine was overloaded. It is 1 if any delay exceeds
+ * its tolerance. Otherwise, it is the share of the longest delay that lies above `slowedFromMs`, or 0 if there is no such threshold.
  */
 export function lostShare(load: Delays, tolerance: Tolerance): number {
   const { nodesMs, controllerMs, slowedFromMs = Number.POSITIVE_INFINITY } = tolerance;

@@ -61,8 +61,8 @@ export function neverHit(
   const leaderships = leadershipsIn(history);
   const isLeaderKnown = leaderships.length > 0 || faults.some(({ leader }) => typeof leader === 'string');
   const wasLeaderAsked = faults.some(({ leader }) => leader !== undefined);
-  // Whether a fault hit the leader. The leader recorded by the nemesis may be missing or stale, so it is only used if no node ever reported being
-  // leader.
+  // Whether a fault hit a node while that node was leader, according to the roles that the nodes reported. If no node ever reported being leader,
+  // falls back to the leader that the nemesis noted for the fault, which may be missing or stale.
   const hitLeader = ({ leader, hit = [], startTime, endTime = Number.POSITIVE_INFINITY }: FaultRecord): boolean =>
     leaderships.length === 0
       ? leader != null && hit.includes(leader)
@@ -71,7 +71,7 @@ export function neverHit(
     const effective = faults.filter((fault) => fault.nemesis === nemesis && fault.effective);
     if (effective.length === 0) return [`no fault of the kind ${nemesis} took effect`];
     const hit = new Set(effective.flatMap((fault) => fault.hit ?? []));
-    // Some faults, such as a leadership transfer, affect no node.
+    // Some faults, such as a leadership transfer, do not target particular nodes, so there are no missed nodes to report.
     if (hit.size === 0) return [];
     const missed = nodes.filter((node) => !hit.has(node));
     const what = [...(isLeaderKnown && !effective.some(hitLeader) ? ['the leader'] : []), ...missed];

@@ -20,7 +20,7 @@ const findings: readonly string[] = ['cas-mismatch', 'held', 'empty'];
 
 /** An operation that had no effect, according to its client. */
 interface Refusal {
-  /** `T417` for a transaction, otherwise `Operation 417`. */
+  /** The operation's name in messages, based on its history index: for example, `T417` for a transaction and `Operation 417` for anything else. */
   readonly name: string;
   readonly node: string | undefined;
   readonly error: OperationError;
@@ -45,18 +45,21 @@ interface SuccessTally {
 }
 
 /**
- * The information that all checkers need: faults, the timing of successes, and counts. Consumes a history one operation at a time, and retains only
- * the nemesis operations.
+ * A summary of a history that is needed whichever checkers run: its faults, its operation counts, and whether operations succeeded before the faults
+ * were healed. Consumes the history one operation at a time, and retains only the nemesis operations.
  */
 export class Overview {
-  /** The number of operations under load, meaning those that involve several nodes and were sent before all faults were healed. */
+  /**
+   * The number of operations that put the system to the test: those sent before the final healing of all faults. Operations that a node serves
+   * without contacting other nodes are not counted.
+   */
   attempted = 0;
   /**
-   * The number of successful operations that began under load. Some of them complete only after all faults are healed, for example after waiting for
-   * a lock.
+   * How many of the `attempted` operations succeeded. This includes operations that completed only after all faults were healed, for example after
+   * waiting for a lock.
    */
   succeeded = 0;
-  /** Whether any operation under load succeeded before all faults were healed. */
+  /** Whether any operation that involves several nodes completed successfully before the final healing of all faults. */
   hasSucceededInTime = false;
   /** The number of acknowledged elements, messages and writes. Transaction checkers keep their own count. */
   acknowledged = 0;
@@ -69,7 +72,10 @@ export class Overview {
   readonly #duringFaults = new Map<string, SuccessTally>();
   /** The kinds of all active faults. A kind may appear more than once. */
   readonly #inForce: string[] = [];
-  /** For each process, the tallies that include its current operation. */
+  /**
+   * For each process, the success counters of the fault kinds that were active when its current operation began. They are updated when the operation
+   * completes.
+   */
   readonly #begunDuring = new Map<Operation['process'], readonly SuccessTally[]>();
   #completed = 0;
   /** The index of the operation that marks all faults as healed. Infinity until that operation has been read. */

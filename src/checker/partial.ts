@@ -29,8 +29,9 @@ export function withoutOlder(history: readonly Operation[]): {
 const fromBefore = 'If it was there before, say so with --initial, or with --partial if the file is an excerpt.';
 
 /**
- * Suggests where a value that was never written may have come from: it was written with the wrong type (string versus number), or it predates the
- * history. `indices` are the anomaly's operations. Returns an empty string if the value was written.
+ * Returns a hint for an anomaly in which a read returned a value that was never written. The hint suggests one of two causes: the value was written
+ * with another type (5 versus "5"), or it was already there before the history began. `indices` are the anomaly's operations. Returns an empty string
+ * if every value that they read was written.
  */
 export function originInWords(history: readonly Operation[], indices: readonly number[]): string {
   const given = givenIn(clientPairs(history));
@@ -72,7 +73,11 @@ function microsOf(value: unknown): readonly Micro[] {
   return Array.isArray(value) ? value.filter((micro): micro is Micro => Array.isArray(micro)) : [];
 }
 
-/** Returns replacement operations for a call that involves a value from before the history. Returns an empty list if the call needs no change. */
+/**
+ * Rewrites a call so that it no longer depends on a value written before the history began. For example, such a value is removed from a read's
+ * result, and a successful cas that expected it becomes a plain write. Returns the replacement operations, or an empty list if the call needs no
+ * change.
+ */
 function changedBy(
   pair: Pair,
   write: 'put' | 'write',
@@ -88,7 +93,8 @@ function changedBy(
   } as const;
   if (f === 'cas') {
     const [from, to] = invocation.value as readonly unknown[];
-    // The initial value is unknown, so a cas that expected a particular initial value may have failed because the actual value was different.
+    // The excerpt does not show the initial value. A failed cas that expected nil, or a value from before the excerpt, therefore proves nothing and
+    // is ignored.
     if (completion.type === 'fail' || wasRefused(pair)) return isNothing(from) || isOlder(key, from) ? [unjudged] : [];
     if (!isOlder(key, from)) return [];
     return [invocation, completion].map((operation) => ({ ...operation, f: write, value: to }));

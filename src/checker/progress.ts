@@ -55,7 +55,8 @@ export function checkProgress(
       `no progress in ${findings.total} of ${counted(windows.length, 'window')} with a healthy majority`,
     );
   }
-  // An outage found only at this stage may have been caused by the harness or its machine, so it makes the verdict unknown rather than false.
+  // Look for outages again, first counting the time lost to machine overload, and then also the operations that were never sent. An outage that
+  // appears only now may be the fault of the harness or its machine, so the verdict is unknown rather than false.
   for (const [asked, excuse] of [
     [attempts, 'the machine was too busy to tell why'],
     [all, 'some were never sent, since no client was open'],
@@ -79,7 +80,8 @@ export function checkProgress(
       `${counted(answeredUnderFault.length, 'operation')} succeeded in ${inThese(underFault.length)}`,
     );
   }
-  // Healthy windows of any length count here, because even a short one can show that clients were served.
+  // No fault left a majority healthy for long enough to detect an outage. Fall back to shorter periods, which can still show that clients were served
+  // during a fault.
   const served = healthyWindows(history, 0)
     .map((window) => servedIn(window, attempts))
     .filter((count) => count > 0);
@@ -120,7 +122,9 @@ function servedIn(window: HealthyWindow, attempts: readonly Attempt[]): number {
   return asked.every(({ invocation }) => kinds.has(invocation.f)) ? answered.length : 0;
 }
 
-/** An operation that needs more than one node. */
+/**
+ * A client operation that counts as evidence for or against progress. Operations that a node can serve without contacting other nodes do not count.
+ */
 interface Attempt {
   readonly invocation: Operation;
   readonly beginNs: number;
@@ -143,8 +147,8 @@ function attemptsUnderLoad(history: readonly Operation[], patienceNs: number): A
 }
 
 /**
- * Filters out attempts to acquire a lock while another client held it, since those attempts are expected to wait. If an acquire has an unknown
- * outcome, its client is assumed to hold the lock, but for no longer than the patience time limit.
+ * Removes lock acquires that got no answer while the lock was held. Waiting is correct in that case and is not a lack of progress. After an acquire
+ * or release with an unknown outcome, the lock is assumed to be held for another `patienceNs`.
  */
 function withoutWaitsForLocks(attempts: readonly Attempt[], patienceNs: number): Attempt[] {
   const holders = new Map<Operation['key'], { readonly owner: unknown; readonly untilNs: number }>();
@@ -237,8 +241,11 @@ function gapsBetweenAnswers(window: HealthyWindow, attempts: readonly Attempt[])
 }
 
 /**
- * Whether an operation shows that the system was unresponsive during a gap between responses. The operation must have been invoked in the gap. It
- * must also have failed after `patienceNs` elapsed, or still have been waiting after the longest time that an election may take.
+ * Whether an operation is evidence of an outage. `gap` is a period in which no operation of this kind was answered, and the operation must have been
+ * invoked during it. One of the following must also hold:
+ * - The operation failed within the gap, at least `patienceNs` after the gap began.
+ * - The gap lasted at least `patienceNs`, and when it ended, the operation had been waiting for longer than one election timeout (a fifth of
+ *   `patienceNs`).
  */
 function isDenied({ outcome, beginNs, endNs }: Attempt, gap: Gap, patienceNs: number): boolean {
   if (beginNs < gap.beginNs || Math.min(endNs, gap.endNs) < gap.beginNs + patienceNs) return false;

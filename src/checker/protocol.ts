@@ -30,7 +30,10 @@ import { type Anomaly, type CheckerResult, counted, enumeration } from './verdic
  */
 export type ProtocolRule = (typeof protocolRules)[number];
 
-/** The invariants about nodes. Violating one may cause the run's other anomalies. */
+/**
+ * The Raft invariants about the nodes' internal state, as opposed to what their callers observe. A violation of one may be the root cause of a run's
+ * other anomalies.
+ */
 const nodeRules = [
   'election-safety',
   'one-vote',
@@ -67,8 +70,10 @@ export function isProtocolRule(kind: string): kind is ProtocolRule {
 }
 
 /**
- * Sorts anomalies so that the most informative one comes first. Violations of node invariants lead, because they cause what clients observe.
- * Client-visible anomalies come next, because they are easier to follow than violations of caller invariants.
+ * Sorts anomalies so that the most informative one comes first:
+ * 1. Violations of Raft's internal invariants, such as `election-safety`, because they cause the other anomalies.
+ * 2. Anomalies found in the clients' history, such as `lost`.
+ * 3. Violations of invariants about the Raft library's API, such as `fresh-read`, which are harder to follow than the clients' history.
  */
 export function causesFirst(anomalies: readonly Anomaly[]): readonly Anomaly[] {
   const rank = ({ kind }: Anomaly): number => {
@@ -95,7 +100,10 @@ export interface BrokenRule {
 export interface CheckedTraces {
   readonly nodes: readonly string[];
   readonly lines: number;
-  /** The nodes whose traces have gaps. After a gap, checking only resumes once the node restarts. Absent in older histories. */
+  /**
+   * The nodes whose traces have missing parts. Such a node's steps are not checked from the missing part until its next restart. Absent in older
+   * histories.
+   */
   readonly incomplete?: readonly string[];
 }
 

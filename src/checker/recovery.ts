@@ -62,7 +62,8 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
       stats,
     };
   }
-  // The system itself may keep a fault from being healed, for example by refusing to readmit a member.
+  // Healing can fail because of the system under test, for example if it refuses to readmit a member. In that case, the message must not claim that
+  // all faults were healed.
   const isHealed = faultsOf(history).every(({ endTime }) => endTime !== undefined);
   const since = isHealed ? 'all faults were undone' : 'the last attempt to undo the faults';
   const failure = `${failureOf(silent, membersAfterMs !== null)} within ${timeoutMs / 1000} s after ${since}`;
@@ -105,11 +106,15 @@ function hadTheTime(
 ): boolean {
   const fromNs = history.findLast(({ f, type }) => f === 'recovery' && type === 'invoke')?.time ?? 0;
   const lostNs = machine?.lostNs(fromNs, untilNs) ?? 0;
-  // The run extends its wait by the time lost to machine overload. Some of that lost time may not be known until later, so accept 90% of the timeout.
+  // The run extends its wait to make up for time lost to machine overload. Some overload is only measured after the wait ends, so the extension may
+  // fall short. Getting 90% of the timeout therefore counts as enough.
   return lostNs === 0 || untilNs - fromNs - lostNs >= 0.9 * timeoutMs * 1e6;
 }
 
-/** Whether, for each of these nodes, most operations since the start of recovery were never sent. If so, the nodes had no chance to respond. */
+/**
+ * Whether the harness is to blame for these nodes' silence. This is the case if, for each node, most of the operations meant for it during recovery
+ * were never sent.
+ */
 function wasHardlyAsked(history: readonly Operation[], silent: readonly string[]): boolean {
   const beginning = history.findLast(({ f, type }) => f === 'recovery' && type === 'invoke')?.index ?? 0;
   const ended = history.slice(beginning).filter(({ process, type }) => process !== 'nemesis' && type !== 'invoke');

@@ -9,8 +9,8 @@ import { type Anomaly, type CheckerResult, citing, counted, enumeration, Finding
 import { callsOf } from './vocabulary.ts';
 
 /**
- * Checks total-order broadcast, based on the acknowledgements that clients received and the messages that nodes delivered. The guarantees, and the
- * anomalies that violate them, are:
+ * Checks total-order broadcast, based on the acknowledgements that clients received and the messages that nodes delivered. The guarantees are listed
+ * below, each with the anomaly that is reported if it is violated:
  * - Total order: no two nodes, or two boots of one node, deliver different messages at the same position (`split-brain`) or deliver two messages in
  *   different orders (`reordered`). Each node delivers a message at most once (`duplicated`) and leaves no gaps (`gap`).
  * - Integrity: nodes only deliver messages that were previously broadcast (`phantom`) and whose broadcast did not fail (`failed-but-delivered`). An
@@ -18,10 +18,13 @@ import { callsOf } from './vocabulary.ts';
  * - Durability: every node delivers every acknowledged message (`lost`).
  * - Real-time order: a message that was acknowledged or delivered before another broadcast began is ordered before that broadcast (`realtime`).
  *
- * A message is lost on a node if the node delivered a different message at its position. It is also lost if a final read on the node was invoked
- * after the acknowledgement and stops short of that position. Any other read that stops short only shows that the node is lagging. In that case the
- * message cannot be checked, and the verdict is `unknown` unless there is an anomaly. By marking a read as final, the client guarantees that the node
- * had time to catch up and that the response is complete.
+ * Clients learn what a node has delivered by reading its log. A client marks a read as *final* to guarantee that the node had time to catch up and
+ * that the response is complete. An acknowledged message is lost on a node in two cases:
+ * - The node delivered a different message at its position.
+ * - A final read began after the acknowledgement, but the log that it returned ends before that position.
+ *
+ * If only non-final reads end before that position, the node may just be lagging. The message cannot be checked, so the verdict is `unknown` unless
+ * there is an anomaly.
  *
  * Nodes are not required to deliver messages that they received in a snapshot, and nodes that have left the cluster are not required to deliver
  * anything (see `observe`). A message that clients retry until it is acknowledged counts as a single broadcast (see `judgeAttempts`).
@@ -84,8 +87,9 @@ function statsOf(observations: Observations, acknowledged: Acknowledged, positio
 }
 
 /**
- * Checks messages that clients retry until they are acknowledged. Each attempt is a `send` operation with the value `{message}`. `judge` receives a
- * history in which each message has a single broadcast, lasting from the first attempt to the successful one. Anomalies cite all attempts.
+ * Checks a history in which clients retry each message until it is acknowledged. Each attempt is a `send` operation with the value `{message}`. A
+ * message's attempts are merged into one broadcast that lasts from the first attempt to the successful one. The merged history is then passed to
+ * `judge`. An anomaly about a message cites all of its attempts.
  */
 function judgeAttempts(
   history: readonly Operation[],

@@ -7,7 +7,10 @@ export interface Anomaly {
   readonly kind: string;
   /** A one-sentence description for readers who know the system but not the checker. */
   readonly sentence: string;
-  /** The indices of the operations that prove the anomaly. A failed operation's completion is included only if the operation took effect anyway. */
+  /**
+   * The history indices of the operations that prove the anomaly. The `fail` completion of an operation is listed only if the anomaly is that the
+   * operation took effect despite failing.
+   */
   readonly operations: readonly number[];
   /** The line numbers of `operations` in the history file. Absent if the history was not read from a file. */
   readonly lines?: readonly number[];
@@ -47,7 +50,7 @@ export interface FaultRecord {
   readonly leavesQuorum: boolean;
   /** The nodes that the fault stopped or cut off from the largest group; absent if unknown. */
   readonly hit?: readonly string[];
-  /** The only node that still connected the others. Absent if they did not depend on such a node. */
+  /** The node that acted as the only bridge between the other nodes during the fault. Absent if there was no such node. */
   readonly hub?: string;
   /** The leader when the fault began. Null if there was no leader, and absent if unknown. */
   readonly leader?: string | null;
@@ -132,7 +135,7 @@ export class Findings {
     if (count <= listedPerKind) this.anomalies.push({ kind, ...describe() });
   }
 
-  /** Adds all anomalies from another result, including its unlisted ones. */
+  /** Adds all anomalies from another checker's result, including those that it only counted and did not describe. */
   addAll({ anomalies, unlisted = {} }: Pick<CheckerResult, 'anomalies' | 'unlisted'>): void {
     for (const anomaly of anomalies) this.add(anomaly.kind, () => anomaly);
     for (const [kind, more] of Object.entries(unlisted)) this.#counts.set(kind, this.count(kind) + more);

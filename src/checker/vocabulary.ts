@@ -35,8 +35,8 @@ export class UnknownOperation extends RefusedOperation {
 }
 
 /**
- * Returns the client calls, sorted by invocation. No operation is ever ignored, because that could invalidate any verdict. Throws an UnknownOperation
- * if an operation is not in the vocabulary, and a RefusedOperation if a required invocation is missing.
+ * Returns the client calls, sorted by invocation. An operation that the checker does not support causes an UnknownOperation error. It is never
+ * skipped, because a verdict that ignores operations could be wrong. Throws a RefusedOperation if the checker needs invocations and a call has none.
  */
 export function callsOf(history: readonly Operation[], vocabulary: Vocabulary): Pair[] {
   const calls = clientPairs(history);

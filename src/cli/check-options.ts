@@ -99,7 +99,10 @@ export function judgeWords(command: Command): string[] {
   });
 }
 
-/** Whether the options request different checks from those originally applied to a stored run. Time and memory limits are ignored. */
+/**
+ * Whether any option was given that changes how a history is checked, such as `--model`. If so, a stored run is not simply rechecked with its
+ * original checks. `--time` and `--memory` do not count.
+ */
 export function asksForOther({ memory, time, ...others }: JudgeArguments): boolean {
   return Object.entries(others).some(([name, value]) => Object.hasOwn(readers, name) && value !== undefined);
 }

@@ -7,14 +7,16 @@ import { type Fields, isRecord, isTexts } from '../base/value-checks.ts';
 export const composeFiles = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'] as const;
 
 /**
- * Converts a Compose file to a system definition module, in which the services become nodes. The module captures the project name, replicas, port and
- * HTTP health check, and records which services are only dependencies. Services with a profile and one-shot services are skipped.
+ * Generates the source of a system definition from a Compose file, with one node per service replica. The definition includes the project name, the
+ * client port and the HTTP health check. It also marks the services that clients do not talk to, such as a database, as dependencies. Services with a
+ * profile and one-shot services are skipped.
  */
 export function systemOfCompose(path: string, text: string, environment: NodeJS.ProcessEnv): string {
   const { name, services } = composeProject(path, text, environment);
   const needs = new Map(services.map((service) => [service.name, service.needs]));
   const isNeeded = (name: string): boolean => [...needs.values()].some((all) => all.includes(name));
-  // Clients talk only to services that no other service depends on. If there are no such services, clients talk to all of them.
+  // Assume that clients talk to the services that no other service depends on, such as an API but not its database. If every service is a dependency
+  // of another, assume that clients talk to all of them.
   const serving = services.some((one) => !isNeeded(one.name))
     ? services.filter((one) => !isNeeded(one.name))
     : services;

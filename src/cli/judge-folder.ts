@@ -33,7 +33,8 @@ export async function judgeFolder(folder: string, given: CheckArguments, warn: W
   };
   if (asksForOther(given)) return judged(judgeHistory(operations, request));
   const results = judgeRun(options, operations, request);
-  // If the controller died, the run has no verdict yet, so save the new one in the run folder. The verdict is printed even if saving fails.
+  // A run has no stored verdict if the harness died before judging it. In that case, save this verdict in the run folder. The verdict is printed even
+  // if saving fails.
   if (fileIn(folder, runFiles.results) === null) {
     try {
       writeRunJson(folder, runFiles.results, results);

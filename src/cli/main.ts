@@ -11,15 +11,15 @@ for (const stream of [process.stdout, process.stderr]) {
   });
 }
 
-// Without the handler below, an uncaught error would make Node exit with status 1, which is reserved for "anomaly found". The watchdog removes any
-// leftover containers.
+// Without the handler below, an uncaught error would make Node exit with status 1, which is reserved for "anomaly found". Exiting without cleanup is
+// safe, because a separate watchdog removes any leftover containers.
 const words = process.argv.slice(2);
 process.on('uncaughtException', (error) => {
   if (!isOfDriver()) process.exit(failed(words, error));
 });
 
-// Exits when the parent process dies. `nightly` spawns this program once per run. If `nightly` is killed, its runs must stop too, because the user
-// may resume the night.
+// Exits when the parent process dies. `raft-chaos nightly` spawns this program once per run. If it is killed, its runs must stop too. Otherwise, they
+// could still be running when the user restarts it with `--resume`.
 const endAlone = (): never => process.exit(exitStatus.unknown);
 process.once('disconnect', endAlone);
 // The parent may have died before the `disconnect` listener was registered.

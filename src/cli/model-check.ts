@@ -50,8 +50,9 @@ export async function checkModel(given: CheckArguments): Promise<number> {
 }
 
 /**
- * Returns the exit status for a search. It is 0 only if the search covered everything requested: all states, all states up to a given depth, or a
- * given number of walks.
+ * Returns the exit status for a model-checking search: 1 if a property failed, and 2 if the search was cut short with a property still undecided.
+ * Otherwise it is 0. Reaching the requested number of random walks, or the requested depth in a breadth-first search, does not count as being cut
+ * short.
  */
 function statusOfSearch(result: SearchResult<unknown, unknown>, { strategy }: SearchSettings): number {
   const outcomes = result.findings.map((finding) => outcomeOf(result, finding));
@@ -87,7 +88,10 @@ function checkWritable(file: string): void {
   }
 }
 
-/** Writes a diagram of a counterexample or example to a file. Returns the exit status for this step only. */
+/**
+ * Writes a sequence diagram of the counterexample to a file, or of an example if there is no counterexample. Returns an exit status that says only
+ * whether writing failed; the caller merges it with that of the search.
+ */
 function drawDiagram(terminal: Terminal, { model, result }: CheckReport, file: string): number {
   const shown = result.findings.filter(({ path }) => path !== null);
   const finding = shown.find(({ property }) => property.expectation !== 'sometimes') ?? shown.at(-1);

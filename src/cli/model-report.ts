@@ -21,7 +21,10 @@ export function reportLines(report: CheckReport): string[] {
   return lines;
 }
 
-/** Returns a warning for each `sometimes` property that has no example. A missing example suggests that the search was too small to be meaningful. */
+/**
+ * Returns a warning for each `sometimes` property that held in none of the visited states. Such a property describes a situation that should be
+ * reachable, so never reaching it suggests that the search was too small to be meaningful.
+ */
 export function warnings({ result, settings }: CheckReport): string[] {
   const [where, more] =
     settings.strategy === 'simulation'
@@ -67,7 +70,10 @@ function pathJson(model: Model<unknown, unknown>, path: Path<unknown, unknown>):
   };
 }
 
-/** Returns the names of the `sometimes` properties that the search found no example for. Empty if the search was exhaustive or found a violation. */
+/**
+ * Returns the names of the properties that should hold in some state but held in none of the visited ones. Empty if the search found a violation.
+ * Also empty if it was exhaustive, because a missing example is then a failure rather than a warning.
+ */
 function withoutExample(result: SearchResult<unknown, unknown>): string[] {
   const outcomes = result.findings.map((finding) => outcomeOf(result, finding));
   if (outcomes.includes('violated')) return [];

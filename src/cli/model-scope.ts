@@ -23,7 +23,7 @@ const limits = {
   heartbeats: ['how many heartbeats a leader sends', 0, 100],
 } as const satisfies { readonly [name in keyof RaftScope]?: readonly [about: string, low: number, high: number] };
 
-/** The options that bound the Raft model's events, as parsed by commander. */
+/** The options that limit what can happen in the Raft model, such as the number of nodes and crashes, as parsed by commander. */
 export type ScopeArguments = {
   readonly nodes?: string;
   readonly members?: string;
@@ -129,7 +129,10 @@ function parseMembers(text: string, nodes: number): Configuration {
   });
 }
 
-/** Throws a UsageError if any scope option outside `allowed` is set, because it would have no effect. */
+/**
+ * Throws a UsageError if any option that configures the Raft model, such as `--nodes`, is set but not listed in `allowed`. The chosen model would
+ * silently ignore it.
+ */
 export function refuseAllBut(allowed: readonly string[], given: ScopeArguments, takes: string): void {
   const stray = addScopeOptions(new Command()).options.filter((option) => {
     const name = option.attributeName() as keyof ScopeArguments;

@@ -40,7 +40,8 @@ export const hardForRaft = 'network:fault=reorder,partition:shape=isolate-leader
 
 /**
  * Returns the default tests: every workload under the default faults, and each fault on its own. Systems that support simulation are also tested in
- * swarms (many simulated runs with random options). The built-in Raft node is additionally tested under `hardForRaft`.
+ * swarms (many simulated runs with random options). The built-in Raft node gets one more swarm, which isolates every new leader and reorders
+ * messages.
  */
 function defaultTests(system: LoadedSystem | undefined, backend: string, isDocker: boolean): readonly Matrix[] {
   const definition = system?.definition ?? ownSystem;
@@ -75,8 +76,8 @@ function parsed(text: string): unknown {
 }
 
 /**
- * Returns one command line for each combination of a test's option values. Command-line and environment options override the test's options, which in
- * turn override the shared configuration.
+ * Expands a test matrix into one command line per combination of values. For example, `{ nodes: [3, 5] }` yields two. Options from the command line
+ * or the environment override the matrix, which in turn overrides the project configuration.
  */
 function combinations(matrix: Matrix, command: Command): readonly (readonly string[])[] {
   const settings = addRunOptions(new Command()).options.map((option) => option.attributeName());
@@ -141,7 +142,10 @@ function argumentsIn(words: readonly string[]): RunArguments {
   }
 }
 
-/** The options whose values appear at fixed positions in a test's name. All other options are appended as name and value. */
+/**
+ * The options that have their own wording in a test's name, such as `3 nodes`. Any other option is appended as its name and value, such as
+ * `rate 500`.
+ */
 const named = ['--backend', '--system', '--workload', '--nemesis', '--nodes', '--bug'];
 
 /** Returns a unique name for a test, such as `redis register, 3 nodes, partition,kill, rate 500`. */

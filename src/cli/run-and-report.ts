@@ -87,7 +87,7 @@ function ended(terminal: Terminal, run: StoredRun, asJson: boolean): FinishedRun
   const { folder, historySha256, results, failure, test } = run;
   const status = statusOfRun(results.valid, failure);
   terminal.status('');
-  // If the harness failed, the verdict stands only if an anomaly was found.
+  // A harness failure overrides the verdict unless the run found an anomaly. An overridden verdict is not printed.
   const isVerdict = status === exitStatusOf(results.valid);
   if (isVerdict && !asJson) printVerdict(terminal, run);
   if (failure !== null && !(isVerdict && isStop(failure))) terminal.fail(failure);

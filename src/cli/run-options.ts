@@ -76,8 +76,9 @@ export function addRunOptions(command: Command): Command {
 }
 
 /**
- * Parses a run's options. If the backend is `auto`, also picks a backend and reports the choice and the reason through `say`. `complete` is called
- * before Docker is contacted, and throws a UsageError if the options conflict.
+ * Parses a run's options. If the backend is `auto`, also picks a backend and reports the choice and the reason through `say`. `complete` is a
+ * callback that validates the options and throws a UsageError if they conflict. It runs before Docker is contacted, so that usage errors are reported
+ * first.
  */
 export async function runOptionsOf(
   given: RunArguments,
@@ -109,7 +110,7 @@ const readers = {
   },
   heartbeat: (text) => ({ heartbeatIntervalMs: positiveDurationMs('--heartbeat', text) }),
   leaseClockDrift: (text) => ({ leaseClockDrift: numberOption('--lease-clock-drift', text, 0, 1) }),
-  /** A number of entries such as `1000`, or `never`. */
+  /** The number of log entries between snapshots, such as `1000`, or `never`. */
   snapshotEvery: (text) => ({
     snapshotEvery: text === 'never' ? null : integerOption('--snapshot-every', text, 1, 1_000_000_000),
   }),

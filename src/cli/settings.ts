@@ -46,7 +46,8 @@ function settingsOf(config: Config, program: Command, command: Command): Readonl
   for (const name of Object.keys(config)) if (!known.includes(name)) throw unknownSetting(name, known);
   const name = configNameOf(command);
   const given = config[name];
-  // `shrink` is both a command and a `run` option. An object value holds the command's options, while any other value sets the `run` option.
+  // Settings under a command's name must normally be an object. The exception is a name such as `shrink`, which is both a command and an option of
+  // `run`. For example, `shrink: { budget: '5m' }` configures the command, while `shrink: '1m'` sets the option.
   if (given !== undefined && !isRecord(given) && !shared.includes(name)) {
     throw new UsageError('bad-config', `the configuration has no options under ${name}`, {
       remedy: `Write ${name}: { ${optionNames(command)[0]}: ... }.`,
@@ -83,7 +84,8 @@ function optionNames(command: Command): string[] {
 function valueFor({ required, optional, parseArg }: Option, value: unknown): unknown {
   if (!required && !optional) return value === true || (typeof value === 'string' && !/^(0|false|no)?$/i.test(value));
   const values = Array.isArray(value) ? value : [value];
-  // Object values describe a night's tests. They have no command-line form, so return them unchanged.
+  // The only option that takes objects is the list of tests for `nightly`. Objects cannot be joined into a string like other values, so return them
+  // unchanged.
   if (values.some((each) => typeof each === 'object')) return value;
   if (parseArg === undefined) return values.join(',');
   return values.reduce<unknown>((before, each) => parseArg(String(each), before), undefined);

@@ -18,7 +18,7 @@ export interface ShrinkWish {
   /** The system under test, or undefined for the built-in Raft node. */
   readonly system: LoadedSystem | undefined;
   readonly budgetMs: number;
-  /** The command-line option that gives the search more time. */
+  /** The name of the command-line option that sets the time limit for shrinking. Messages suggest it to the user when time runs out. */
   readonly budgetOption: '--budget' | '--shrink';
   readonly modules: Omit<UserModules, 'system'>;
   readonly runsDirectory: string;
@@ -38,8 +38,8 @@ export interface ShrunkAndReported {
 }
 
 /**
- * Extra time for finding the point of no return after shrinking, as a fraction of the time budget. The point of no return is the moment at which a
- * run's failure becomes inevitable.
+ * After shrinking, a second search looks for the moment at which the run's failure became inevitable. This is the extra time allowed for that search,
+ * as a fraction of the time limit for shrinking.
  */
 const moreForNoReturn = 1 / 2;
 
@@ -87,7 +87,8 @@ export async function shrinkAndReport(terminal: Terminal, wish: ShrinkWish): Pro
   );
   const noReturnSentence =
     noReturn === null ? whyNoNoReturn(wish, isOver() ? noReturnMs : null) : noReturnInWords(noReturn);
-  // The first Ctrl-C stops only the search. The final run gets its own interrupt so that it can still complete.
+  // The first Ctrl-C stops only the search. The smallest run found must still be executed and stored, so it gets its own interrupt, which only a
+  // second Ctrl-C triggers.
   const toTheEnd = new Interrupt();
   interrupt.onForce(() => toTheEnd.force());
   const same = { options: run, system: system?.definition, command: '', runsDirectory, interrupt: toTheEnd, json };

@@ -93,7 +93,8 @@ function besideFile(path: string): Place {
 /** Creates a run folder for the shrunk history inside the original run's folder, so that `raft-chaos check` uses the same checkers for both. */
 function insideRun(folder: string, test: TestRecord, results: Results): Place {
   const smallest = join(folder, 'smallest');
-  // `namesIn` throws if `smallest` is a symlink. The folder may be untrusted, and a symlink could point anywhere.
+  // Called only as a safety check: `namesIn` throws if the `smallest` subfolder is a symlink. The run folder may be untrusted, and a symlink could
+  // redirect the writes below to any location.
   namesIn(folder, 'smallest');
   makeDirectories(smallest);
   const { name, runId, startedAt, command, options, versions, cluster, traceOffsetsNs } = test;

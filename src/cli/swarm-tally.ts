@@ -2,7 +2,7 @@ import type { SwarmRun } from '../controller/swarm/worker.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import { exitStatus, exitStatusOf } from './terminal.ts';
 
-/** Tallies a swarm's results. */
+/** Tallies the results of a swarm, a batch of simulated runs with random options. */
 export class SwarmTally {
   readonly notValid: SwarmRun[] = [];
   readonly #asked: number;
@@ -15,7 +15,10 @@ export class SwarmTally {
   #virtualNs = 0;
   #events = 0;
   readonly #rareStates: readonly string[];
-  /** The number of runs that reached each of the system's rare states and each block of program code. */
+  /**
+   * For each coverage target, the number of runs that reached it. A target is a block of the program's code, or a rarely reached state in which the
+   * system's definition says bugs are likely to hide.
+   */
   readonly #reached: Map<string, number>;
 
   constructor(asked: number, { observer }: SystemDefinition) {
@@ -34,7 +37,7 @@ export class SwarmTally {
     for (const state of run.reachedStates) this.#reached.set(state, (this.#reached.get(state) ?? 0) + 1);
   }
 
-  /** Counts a run that was repeated with the same result. */
+  /** Counts a passed determinism check: a run that was executed a second time and gave the same result. */
   verified(): void {
     this.#endMs = Date.now();
     this.#verified++;
@@ -73,15 +76,18 @@ export class SwarmTally {
     );
   }
 
-  /** Describes how many runs required the system to make progress during faults, and how many were repeated with the same result. */
+  /**
+   * Describes how thorough the swarm was, with two counts. One is the runs that tested availability, because their faults left the system able to
+   * make progress. The other is the runs that were executed twice to confirm that they are deterministic.
+   */
   demands(): string {
     const { verified, demandingProgress } = this.counts();
     return `${demandingProgress} demanded progress during faults; ${verified} were made twice and were the same`;
   }
 
   /**
-   * Describes how many of the system's rare states were reached, and lists the rest. Bugs that depend on an unreached state cannot have been
-   * triggered. Empty if the system defines no rare states.
+   * Describes the coverage of the system's rare states, which are hard-to-reach states in which bugs are likely to hide. Says how many were reached
+   * and lists the others, since the runs cannot have triggered any bug that depends on those. Empty if the system defines no rare states.
    */
   unreached(): readonly string[] {
     const rare = this.#rareStates;

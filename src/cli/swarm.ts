@@ -24,12 +24,18 @@ export interface SwarmArguments {
   readonly shrinkMs: number;
 }
 
-/** Limits on how many non-valid runs a swarm repeats and stores: `mostKept` in total, and `mostAlike` with the same kinds of anomalies. */
+/**
+ * Limits on how many runs without a valid verdict are stored with a report: `mostKept` in total, and `mostAlike` among those with the same kinds of
+ * anomalies.
+ */
 const mostKept = 10;
 const mostAlike = 3;
 const sayEveryMs = 10_000;
 
-/** Simulates many runs and tallies their results. Non-valid runs are repeated so that they can be stored with reports. */
+/**
+ * Simulates many runs and tallies their results. The runs are not stored as they execute. Afterwards, some of those without a valid verdict are
+ * executed again from their seeds and stored with reports.
+ */
 export async function runSwarm(terminal: Terminal, wanted: SwarmArguments): Promise<number> {
   // `drawOptions` throws on conflicting options. Call it here to fail before any thread starts.
   drawOptions(wanted.given, wanted.firstSeed);
@@ -43,7 +49,8 @@ async function runAll(terminal: Terminal, wanted: SwarmArguments, interrupt: Int
     tally.add(run);
     if (isFailure(run) && !wanted.json) printRun(terminal, run);
     terminal.status(tally.line());
-    // Logs have no status line, so print a periodic message to show that the swarm is still running.
+    // If the output goes to a log rather than a terminal, there is no live status line. Print the progress periodically instead, to show that the
+    // swarm is still running.
     if (Date.now() - saidMs > sayEveryMs && process.stderr.isTTY !== true) {
       saidMs = Date.now();
       terminal.say(tally.line());
@@ -103,8 +110,8 @@ async function shrinkFirst(
 }
 
 /**
- * Repeats non-valid runs so that they can be stored with reports. If the user interrupted the swarm, only one run is repeated and stored. A second
- * interrupt cancels that run too.
+ * Executes a selection of the runs without a valid verdict again, this time storing them with reports. If the user has already pressed Ctrl-C, only
+ * one run is repeated. A second Ctrl-C cancels that run too.
  */
 async function keepNotValid(
   terminal: Terminal,
@@ -123,7 +130,8 @@ async function keepNotValid(
     const command = commandOf(options);
     const compare = ({ historySha256, results }: StoredRun) => {
       if (!interrupt.requested) return surpriseOf(run, historySha256);
-      // An interrupted replay is shorter than the original run, so it may be valid only because it stopped before the failure.
+      // The user interrupted this repeat, so its history cannot match the original's. A valid verdict only means that it stopped before the failure,
+      // so report it as stopped rather than as valid.
       return results.valid === true ? stopped('before the failure came again') : null;
     };
     const system = given.system?.definition;

@@ -21,8 +21,8 @@ export class Terminal {
   #loggedMs = performance.now();
 
   /**
-   * Allows `printJson` to print another document. Called at the start of each command, because a command may print only one document and tests run
-   * several commands in the same process.
+   * Resets the flag that limits a command to printing one JSON document. Called at the start of each command, because tests run several commands in
+   * the same process.
    */
   static begin(): void {
     Terminal.#hasPrintedJson = false;
@@ -50,7 +50,10 @@ export class Terminal {
     this.#redraw();
   }
 
-  /** Prints the `--json` document. A command prints at most one, so later failures go to standard error. */
+  /**
+   * Prints the `--json` document. Only the first call in a command prints anything, so that standard output stays valid JSON. An error that occurs
+   * afterwards appears only on standard error.
+   */
   printJson(document: unknown): void {
     if (Terminal.#hasPrintedJson) return;
     Terminal.#hasPrintedJson = true;
@@ -100,7 +103,10 @@ export function inJson({ code, message, remedy }: ChaosError): Readonly<Record<s
   return { code, message, ...(remedy === undefined ? {} : { remedy }) };
 }
 
-/** Indents continuation lines so that they cannot be mistaken for this program's own output. */
+/**
+ * Escapes control characters and indents every line after the first. Untrusted text that contains a newline therefore cannot pass for a line of this
+ * program's own output.
+ */
 function shownLine(text: string): string {
   return visibleLines(text).replaceAll('\n', '\n    ');
 }

@@ -39,15 +39,15 @@ export function hostsOf(nodes: readonly string[], addresses: readonly string[]):
   return nodes.slice(0, count).map((_, engine) => nodes.filter((_, place) => place % count === engine));
 }
 
-/** The nodes that clients talk to: all except those that run dependencies. */
+/** The nodes that clients talk to. This excludes nodes that only run a service that the system depends on, such as its database. */
 export function servingNodes({ nodes, system }: Pick<Cluster, 'nodes' | 'system'>): readonly string[] {
   const dependencies = dependenciesOf(system);
   return nodes.filter((node) => !dependencies.has(node));
 }
 
 /**
- * The nodes that a nemesis may target: those that serve clients, plus any dependencies declared to survive that nemesis. Partitions and network
- * faults may target any node.
+ * The nodes that a nemesis may target. Nodes that serve clients are always included. A node that runs a supporting service, such as a database, is
+ * included only if its `survives` list names this nemesis. Partitions and network faults may target any node.
  */
 export function targetNodes({ nodes, system }: Cluster, nemesis: string): readonly string[] {
   if (nemesis === 'partition' || nemesis === 'network') return nodes;
@@ -139,8 +139,8 @@ export interface DiskFaults {
    */
   flipBit(fault: string, node: string, share: number, bit: number): Promise<FlippedBit | null>;
   /**
-   * Repairs the disk. A node that has already exited on a disk error stays dead until `restart`. A node that exits after the repair because of an
-   * earlier failed call is restarted automatically.
+   * Repairs the disk. A node that has already exited on a disk error stays dead until `restart`. A node may also exit only after the repair, in a
+   * delayed reaction to an earlier disk error. Such a node is restarted automatically.
    */
   mend(fault: string): Promise<void>;
   /** Returns the disk's operation counts, failures and durations so far. */
@@ -164,15 +164,18 @@ export type OtherCluster = 'copy' | 'backup';
 /** Mimics operators who restore, copy or lose node data. */
 export interface DirectoryFaults {
   /**
-   * Replaces a node's data and restarts the node. For `old-copy`, first copies the disk and lets the node run for a while. Does nothing if the peers
-   * know too little about the node to reject it, since no system can survive that. Resolves to a description of what was done and whether the data
-   * was replaced.
+   * Replaces a node's data and restarts the node, to test that its peers notice and reject it. For `old-copy`, first copies the disk and lets the
+   * node run for a while, so that the copy is out of date.
+   *
+   * The peers can only notice if they have all recorded the node's data directory and its latest start from it. Otherwise, no system could survive
+   * the fault, so the data is left alone. Resolves to a description of what was done and whether the data was replaced.
    */
   replace(fault: string, node: string, by: OtherData): Promise<{ readonly isDone: boolean; readonly sentence: string }>;
-  /** Returns the reason the node logged for its peers rejecting its data, or null if it logged none. */
+  /** Returns the message in a node's output that explains why its peers rejected its replaced data, or null if there is none. */
   refusalOf(node: string): string | null;
   /**
-   * Starts a second cluster on separate machines that can reach this cluster. Resolves to a sentence summarizing what each of the new nodes reports.
+   * Starts a second cluster from a copy or backup of this cluster's data. It runs on separate machines that can reach this cluster. Resolves to a
+   * sentence summarizing what each of the new nodes reports.
    */
   begin(
     fault: string,
@@ -196,7 +199,7 @@ export interface ClockFaults {
 
 /** Measures how busy the machine is. */
 export interface MachineMeter {
-  /** Returns the longest delays since the last call. Never rejects. */
+  /** Returns the worst timer, CPU and disk delays measured since the last call. Never rejects. */
   measure(): Promise<MachineLoadValue>;
 }
 
@@ -241,7 +244,7 @@ export interface Cluster {
   readonly system: SystemDefinition;
   /** The nodes' current addresses. Available once the cluster has started. */
   readonly plan: ClusterPlan;
-  /** The names of all nodes: first those that serve clients (`servingNodes`), then those that run their dependencies. */
+  /** The names of all nodes. Nodes that serve clients come first, followed by nodes that run supporting services, such as a database. */
   readonly nodes: readonly string[];
   readonly hosts: readonly (readonly string[])[];
   readonly clock: Clock;
@@ -311,7 +314,10 @@ export interface Cluster {
 
   /**
    * Calls the listener whenever a node takes an important step, such as becoming a candidate or taking a snapshot. Returns a function that removes
-   * the listener. Null if node internals cannot be observed, in which case some steps can still be inferred from node statuses.
+   * the listener.
+   *
+   * The property is null if the backend cannot observe node internals. Callers can then still infer some steps from the statuses that the nodes
+   * report.
    */
   readonly onStep: ((listener: (step: TakenStep) => void) => () => void) | null;
 

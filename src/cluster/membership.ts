@@ -21,8 +21,8 @@ function everybody(cluster: Cluster): MemberNames {
 }
 
 /**
- * Retries a membership change until it succeeds or times out. If the system reports a leader, the request goes only to the leader, because a follower
- * might forward it much later, after the desired membership has changed.
+ * Retries a membership change until it succeeds or times out. If the system can report its leader, the request is sent only to the leader. A follower
+ * might hold the request and forward it much later, undoing a newer change.
  */
 export async function changeMembership(
   cluster: Cluster,
@@ -69,10 +69,10 @@ export function plannedNodes({ plan }: Cluster, names: readonly string[]): reado
 }
 
 /**
- * Returns the members that report exactly this membership as committed. Once a majority of its voters do so, only its voters can decide the next
- * change.
+ * Returns the members that report exactly this membership as committed. Once these include a majority of its voters, the change is complete: removed
+ * voters have no say in the next one.
  *
- * `silent` controls how to treat a node that responds but does not report its membership: `believed` counts it, and `doubted` does not.
+ * A node's status may have no member list at all. Such a node is included if `silent` is `believed`, and left out if it is `doubted`.
  */
 export async function membersReporting(
   cluster: Cluster,

@@ -27,7 +27,10 @@ export async function askStatus(cluster: Cluster, node: string, timeoutMs: numbe
   return { term: 0, ...(await systemAnswer(cluster, timeoutMs, answer)), node };
 }
 
-/** Awaits a call into the system definition. In Docker the wait has a timeout, because database drivers can hang forever. */
+/**
+ * Awaits `answer`, the result of calling one of the system definition's functions, such as `status`. In Docker the wait has a timeout, because
+ * database drivers can hang forever.
+ */
 export function systemAnswer<T>({ backend, clock }: Cluster, timeoutMs: number, answer: Promise<T>): Promise<T> {
   return backend === 'sim' ? answer : inTime(clock, timeoutMs, answer);
 }
@@ -62,9 +65,9 @@ export async function awaitLeader(cluster: Cluster, patienceMs: number): Promise
 }
 
 /**
- * For each cluster and node, the time in nanoseconds at which the node began claiming leadership. In a system without terms, this is the only way to
- * tell a new leader from a partitioned old one that still believes it is the leader. An unresponsive node keeps its entry, because it may still
- * consider itself the leader.
+ * For each cluster and node, the time in nanoseconds at which the node was first seen claiming leadership. In a system without terms, a partitioned
+ * old leader and a new one may both claim to lead, and the later claim wins. An unresponsive node keeps its entry, so that its old claim does not
+ * look new when it responds again.
  */
 const leaders = new WeakMap<Cluster, Map<string, number>>();
 

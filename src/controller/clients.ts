@@ -10,8 +10,8 @@ import type { ScriptedOperation } from './script.ts';
 export type RecordOperation = (operation: NewOperation) => void;
 
 /**
- * Called when a client asks the workload for its next operation. `isEmptyCall` is true if the workload had none to give. Replay scripts include empty
- * calls too, because they may change the workload's state.
+ * Called when a client asks the workload for its next operation. `isEmptyCall` is true if the workload had none to give. Such calls are reported too,
+ * because asking may change the workload's state, so a replay has to repeat them.
  */
 export type OperationAsked = (operation: ScriptedOperation, isEmptyCall: boolean) => void;
 
@@ -36,7 +36,10 @@ export interface ClientSettings {
   readonly readers: number;
 }
 
-/** A worker performs one operation at a time. After an unknown outcome, it gets a new process number and new clients. */
+/**
+ * A worker performs one operation at a time, and appears in the history as a numbered process. An operation with an unknown outcome may still be in
+ * flight, so the worker then continues with a new process number and new client connections.
+ */
 interface Worker {
   /** The worker's zero-based index. Read-only workers come last. */
   readonly number: number;
@@ -63,8 +66,8 @@ export class Clients {
   readonly #workers: Worker[];
   readonly #waiting: ((worker: Worker) => void)[] = [];
   /**
-   * The random stream for picking idle workers after the load has ended. A scripted load draws no random numbers, so a separate stream is needed to
-   * make the same picks as in the original run.
+   * The random stream for picking idle workers after the load has ended. It is separate from the main stream, which a normal run draws from during
+   * the load but a scripted replay does not. This way, the replay picks the same workers as the original run.
    */
   readonly #randomAfterLoad: Random;
   readonly #avoided: AvoidedNodes;
@@ -102,8 +105,8 @@ export class Clients {
   }
 
   /**
-   * Performs a script's operations at their recorded times. If a worker is busy, the first operation it misses runs as soon as possible, and any
-   * further ones are skipped.
+   * Performs a script's operations at their recorded times. If operations come due while their worker is busy, the first of them runs when the worker
+   * is free, and the rest are skipped.
    */
   follow(script: readonly ScriptedOperation[]): void {
     this.#running = true;
@@ -121,12 +124,16 @@ export class Clients {
         workloadRandom.seek(random);
         this.#begin(worker, node, onlyReads);
       };
-      // `soon` lets completions at the same instant run first. In the original run, one of them freed this worker.
+      // Use `soon` so that operations completing at this same instant are handled first. In the original run, such a completion may be what freed
+      // this worker.
       clock.setTimer(delayMsOf(atNs), () => clock.soon(begin));
     }
   }
 
-  /** Stops the load. Clients still perform any operations they owe, such as releasing a lock. Resolves once all operations have completed. */
+  /**
+   * Stops the load. Clients still perform any cleanup operation that the workload requires, such as releasing a lock they hold. Resolves once all
+   * operations have completed.
+   */
   stop(): Promise<void> {
     this.#running = false;
     this.#timer?.cancel();
@@ -215,7 +222,7 @@ export class Clients {
 
   /**
    * Picks the node for the worker's next operation. With at least as many workers as nodes, each worker is pinned to one node. Otherwise, it rotates
-   * through them. Returns null while all of its nodes are being avoided.
+   * through them. Nodes that recently failed to respond are skipped. Returns null if that leaves none.
    */
   #nodeOf({ number, operations, onlyReads }: Worker): string | null {
     const { nodes, concurrency } = this.#settings;
@@ -245,7 +252,8 @@ export class Clients {
       const value = completion.value === undefined ? { value: invocation.value } : {};
       this.#ports.record({ process, f: invocation.f, ...key, ...value, ...completion, node });
       const owes = this.#ports.workload.owed?.(worker.number) !== undefined;
-      // Retire the process if the outcome is unknown, or if it failed to perform an operation it owed, such as releasing a lock.
+      // Switch to a new process number and new clients if the outcome is unknown. Do the same if the operation failed and the worker still has
+      // cleanup to do, such as releasing a lock.
       if (completion.type === 'info' || (owes && completion.type === 'fail')) this.#retire(worker);
       worker.busy = false;
       if (!this.#running) this.#doOwed(worker);
@@ -269,8 +277,10 @@ export class Clients {
   }
 
   /**
-   * Gives a worker a new process number and new clients. If the old process still owed an operation, such as releasing a lock, that operation is
-   * recorded before the old clients are closed, because the service may perform it when the client's session ends.
+   * Gives a worker a new process number and new clients.
+   *
+   * The worker may still have cleanup to do, such as releasing a lock. Closing the old clients ends their sessions, which may release the lock too.
+   * So the cleanup operation is recorded as invoked before the close, with an unknown outcome.
    */
   #retire(worker: Worker): void {
     const { number, lastNode: node } = worker;

@@ -5,8 +5,8 @@ import type { NewOperation } from '../history/operation.ts';
 import type { FailoverTrial } from '../nemesis/rounds.ts';
 
 /**
- * How long to prolong a fault beyond the system's failover limit if clients are still not being served, in milliseconds. Operations that fail in this
- * window prove to the progress checker that the system exceeded its limit.
+ * Extra time for the first fault, in milliseconds. If clients are still not served when the system's promised failover time has passed, the fault
+ * stays active for up to this much longer. Operations that fail during this time prove to the progress checker that the promise was broken.
  */
 const marginMs = 5000;
 /** How recent a successful operation must be to show that clients are currently being served, in milliseconds. */

@@ -17,7 +17,10 @@ export interface ClockReadings {
   readonly traceOffsetsNs: Readonly<{ [node: string]: number }>;
 }
 
-/** Waits for the first leader. Resolves to true if none was elected in time and the machine was not overloaded. */
+/**
+ * Waits for the first leader to be elected. Resolves to true if the wait times out. Resolves to false if there is a leader, if the run is
+ * interrupted, or if machine overload may explain the timeout.
+ */
 export async function hasNoLeader(
   cluster: Cluster,
   machine: MachineWatch,

@@ -54,8 +54,8 @@ function withOrigin(results: Results, { initial, partial }: JudgeRequest, histor
 const unexplainedKinds: readonly string[] = ['thin-air-read', 'garbage-read', 'unexpected', 'out-of-bounds'];
 
 /**
- * Yields operations until it reaches a client operation that has a key or is not a transaction. Appends every operation it reads to `seen`, including
- * the one that it stops at.
+ * Yields the leading part of a history that consists only of nemesis operations and transactions without a `key`. Every operation taken from `source`
+ * is also appended to `seen`, including the first one that does not qualify, so that the caller can still process the whole history.
  */
 function* transactionsAtFirst(source: Iterator<Operation>, seen: Operation[]): Generator<Operation> {
   for (let step = source.next(); !step.done; step = source.next()) {
@@ -72,8 +72,8 @@ function* joined(seen: readonly Operation[], rest: Iterator<Operation>): Generat
 }
 
 /**
- * Yields the operations of a history whose transactions have no keys, and throws a UsageError if one does. Transactions with different keys must be
- * judged separately, but by this point the checker has already started judging them together.
+ * Passes a history through, but throws a UsageError at the first client operation that has a `key`. A history with keys must be split and judged per
+ * key. That is no longer possible here: the first transactions had no key, so they are already being streamed to a single checker.
  */
 function* withoutKeys(history: Iterable<Operation>): Generator<Operation> {
   for (const operation of history) {

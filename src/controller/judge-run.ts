@@ -19,7 +19,10 @@ import type { RunOptions } from './options.ts';
 import { patienceMsOf } from './own-system.ts';
 import type { ResourceLimits } from './search-limits.ts';
 
-/** Judges a run: its workload, its recovery, and the soundness of the run itself. `limits` bounds the time and memory of a checker's search. */
+/**
+ * Judges a run: whether the workload's history is correct, whether the cluster made progress and recovered, and whether the run tested enough to be
+ * meaningful. `limits` bounds the time and memory of a checker's search.
+ */
 export function judgeRun(options: RunOptions, history: readonly Operation[], limits: ResourceLimits = {}): Results {
   const machine = new MachineLoad(history, toleranceOf(options));
   const driverErrors = checkDriverErrors(history);
@@ -30,7 +33,7 @@ export function judgeRun(options: RunOptions, history: readonly Operation[], lim
     crashes: checkCrashes,
     progress: (operations: readonly Operation[]) => {
       const progress = checkProgress(operations, patienceMsOf(options), machine);
-      // Skip the check for enough operations in a scripted run, because a script is short by design.
+      // A normal run must also complete enough operations to be meaningful. A scripted run is exempt, because a script is short by design.
       return options.script === null ? withEnough(progress, loadOf(options, operations, machine)) : progress;
     },
     recovery: (operations: readonly Operation[]) => checkRecovery(operations, machine),
@@ -43,9 +46,10 @@ export function judgeRun(options: RunOptions, history: readonly Operation[], lim
     ...options.nemeses.map((spec) => spec.replace(/:.*/, '')).filter((name) => !isModule(name)),
     ...results.faults.map(({ nemesis }) => nemesis),
   ];
-  // In a scripted run, do not report nodes that no fault affected, because a script is short by design.
+  // List the nodes that no fault affected. Skip this for a scripted run, which has few faults by design.
   const missed = options.script === null ? neverHit(nemeses, options.nodes, results.faults, history) : [];
-  // Mention ineffective faults in the summary. They are easy to overlook below the verdict, and the run proves nothing about them.
+  // If no fault of some kind took effect, a valid verdict says nothing about that kind. Warn about this in the summary, because it is easy to
+  // overlook in the details.
   const hasEffect = (kind: string): boolean =>
     results.faults.some(({ nemesis, effective }) => nemesis === kind && effective);
   const idle = [...new Set(results.faults.map(({ nemesis }) => nemesis))].filter((kind) => !hasEffect(kind));
@@ -58,7 +62,7 @@ export function judgeRun(options: RunOptions, history: readonly Operation[], lim
 function loadOf({ timeLimitMs, rate }: RunOptions, history: readonly Operation[], machine: MachineLoad): AskedLoad {
   const end = history.find(({ process, f }) => process === 'nemesis' && f === 'recovery') ?? history.at(-1);
   const endNs = end?.time ?? 0;
-  // Blame missing operations on the machine only if it was overloaded for more than a quarter of the time.
+  // If the run completed too few operations, blame the machine only if overload cost more than a quarter of the run's time.
   return {
     seconds: Math.min(timeLimitMs / 1e3, endNs / 1e9),
     rate,

@@ -53,8 +53,8 @@ export class LiveRun {
   }
 
   /**
-   * Returns the complete lines appended to the history since the previous call. Returns an empty string on error, so that one unreadable file does
-   * not hide the other runs.
+   * Returns the complete lines appended to the history since the previous call. Returns an empty string on error, so that one unreadable history does
+   * not break a view that shows several runs.
    */
   #newLines(): string {
     try {

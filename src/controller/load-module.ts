@@ -35,7 +35,8 @@ export async function loadModule(option: string, path: string): Promise<unknown>
       },
     );
   }
-  // Without a default export, the loader returns the module object itself.
+  // Look for an own `default` property. If the module has no default export, the loader makes `.default` fall back to the module object itself, which
+  // would hide the mistake.
   if (Object.hasOwn(loaded, 'default')) return (loaded as { readonly default: unknown }).default;
   throw new UsageError('bad-module', `${option} ${path} has no default export`, {
     remedy: `End it with \`export default ${definers[option] ?? 'defineWorkload'}({ ... })\`.`,

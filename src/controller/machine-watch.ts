@@ -9,8 +9,8 @@ const periodMs = 1000;
 const mostExtension = 4;
 
 /**
- * The delays that a typical user-supplied system tolerates, in milliseconds. Its nodes exchange messages about every 100 ms, and elect a new leader
- * after a second or more.
+ * Thresholds for stalls caused by machine load when testing a user's system, in milliseconds. The system's timeouts are unknown, so typical ones are
+ * assumed. Nodes exchange messages about every 100 ms, so longer stalls slow them down. Stalls of a second or more may trigger an election.
  */
 const foreignTolerance = { slowedFromMs: 100, nodesMs: 1000 };
 

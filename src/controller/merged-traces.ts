@@ -116,8 +116,8 @@ export async function* linesOf(path: string, mostBytes = mostTraceBytes): AsyncG
         yield null;
         return;
       }
-      // A line longer than `longestLine` characters cannot be a trace line. Drop what has been read so far. The remainder counts as one unparsable
-      // line.
+      // The unfinished line is too long to be a trace line. Discard what has been buffered and mark a gap. The rest of that line is yielded later as
+      // a line of its own, which will fail to parse.
       if (rest.length > longestLine) {
         rest = '';
         yield null;

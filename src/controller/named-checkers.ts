@@ -163,8 +163,8 @@ interface Candidate {
 }
 
 /**
- * Chooses the checker for a history. Some names, such as `set`, refer to both a checker and a model. In that case, the first one that supports all of
- * the history's operations is used. Throws a UsageError if no checker matches.
+ * Chooses the checker for a history. Some names, such as `set`, refer to both a dedicated checker and a linearizability model. The dedicated checker
+ * is normally preferred, unless only the model supports all of the history's operations. Throws a UsageError if no checker matches.
  */
 export function checkersFor(history: readonly Operation[], request: JudgeRequest): Readonly<Record<string, Checker>> {
   const name = nameAskedFor(request);
@@ -185,7 +185,8 @@ function candidatesNamed(name: string, history: readonly Operation[], request: J
   const known = models.filter((each) => each.name === name || each.aliases.includes(name)).map(ofModel);
   if (checker === linearizability) return known;
   const promises = [...transactional, totalOrder, ...invariants.map(ofInvariant)].filter((each) => each.name === name);
-  // With `--model`, an alias such as `queue` refers to the model rather than the checker of the same name.
+  // A name such as `queue` is both a dedicated checker and an alias for a linearizability model. Prefer the model if the name was given with
+  // `--model`, and the checker otherwise.
   const isAlias = models.some(({ aliases }) => aliases.includes(name));
   return model !== undefined && isAlias ? [...known, ...promises] : [...promises, ...known];
 }
@@ -273,8 +274,9 @@ export function transactionChecker(name: string, request: JudgeRequest): OnePass
 }
 
 /**
- * Returns a workload's checkers, configured with the system's consistency promise and the resource limits. If there is no promise, the strongest
- * consistency level is assumed. If a checker rejects a history as input, only that checker's verdict becomes "unknown".
+ * Returns a workload's checkers, configured with the resource limits and the consistency level that the system promises. If there is no promise, the
+ * strongest level is assumed. If a checker cannot handle the history and throws a UsageError, its verdict becomes "unknown" and the other checkers
+ * still run.
  */
 export function checkersOf(
   { checkers, promises }: Workload,
@@ -315,8 +317,8 @@ function guess(history: readonly Operation[]): Candidate {
 }
 
 /**
- * Infers the checker for a transactional history from its writes. Transactions that spell out `read` and `write` instead of `r` and `w` are judged by
- * a model.
+ * Infers the checker for a transactional history from its writes: `append` selects `list-append`, and `w` selects `rw-register`. Transactions that
+ * use `read` and `write` instead of `r` and `w` go to the linearizability checker.
  */
 function guessTransactions(history: readonly Operation[]): Candidate {
   const name = checkerOfWrites(history);
@@ -357,8 +359,8 @@ function unrecognized(history: readonly Operation[]): UsageError {
   const functions = [...functionsOf(history)];
   const checkers = [totalOrder, ...invariants, ...models];
   const known = checkers.flatMap((each) => each.functions ?? []);
-  // Suggest operation names that the checkers do support. A history with keys probably comes from a key-value store, so try the register and
-  // key-value models first.
+  // Suggest how to rename the history's operations so that some checker would support them. If the history has keys, it probably comes from a
+  // key-value store, so try the register and key-value models first.
   const likeliest = history.some(({ key }) => key !== undefined) ? checkers : checkers.toReversed();
   const renaming = likeliest
     .map((each) => renamingInWords(functions, each.functions ?? []))

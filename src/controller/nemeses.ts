@@ -33,7 +33,7 @@ export function requireInjectable({ options, plan = options.script?.faults, clus
   });
 }
 
-/** The nodes whose startup is delayed by a fault that is active from the start of the run. */
+/** The nodes that must not start with the rest of the cluster, because a `late` fault starts them later in the run. */
 export function lateNodes({ options, plan = options.script?.faults, cluster }: FaultContext): readonly string[] {
   const targets =
     plan?.map(({ target }) => target) ?? options.nemeses.map((spec) => targetFromStart(spec, cluster.nodes));

@@ -124,9 +124,9 @@ export const highestRate = 100_000;
 const defaultFailoverMs = 15_000;
 
 /**
- * The default operation timeout for a user's system, in milliseconds. It is well below the length of a 5-second fault, because many systems leave
- * requests hanging while the leader is dead. With a longer timeout, every client could block for the entire fault. There would be no writes, so stale
- * reads would go unnoticed.
+ * The default operation timeout for a user's system, in milliseconds. Many systems leave requests hanging while the leader is dead. If the timeout
+ * were close to the 5 seconds that a fault lasts, every client could be blocked for the whole fault. No new value would be written, so stale reads
+ * could not be detected.
  */
 const foreignOpTimeoutMs = 2000;
 
@@ -209,16 +209,16 @@ function lacking(system: SystemDefinition, ...fields: readonly ('image' | 'progr
 }
 
 /**
- * The default number of clients: two per node, or ten in total for a user's system with fewer than five nodes. With fewer clients, operations would
- * rarely conflict and isolation would go untested.
+ * The default number of clients: two per node. A user's system with fewer than five nodes gets ten clients instead. With fewer than that, operations
+ * would rarely conflict, so transaction isolation would go untested.
  */
 function defaultConcurrency({ system }: GivenOptions, nodeCount: number): Concurrency {
   return system !== undefined && nodeCount < 5 ? { count: 10 } : { perNode: 2 };
 }
 
 /**
- * The default timeout for recovery after the last fault, in milliseconds. For a user's system it is at least the startup timeout, because killed
- * nodes have to restart. Simulated nodes start instantly.
+ * The default timeout for recovery after the last fault, in milliseconds. For a user's system in Docker, it is at least the node startup timeout,
+ * because killed nodes have to restart. Simulated nodes start instantly and need no such allowance.
  */
 function defaultRecoveryTimeoutMs({ backend, system }: GivenOptions): number {
   if (backend === 'sim' || system === undefined) return 30_000;
@@ -240,7 +240,8 @@ function foreignSystem({ system, systemOptions = {} }: GivenOptions, workload: s
   if (system === undefined) return null;
   const { promises = [], client = workload } = workloadNamed(workload);
   const promised = definition.promises?.(options) ?? {};
-  // A workload that reuses another workload's client also inherits that workload's promise, provided it supports the promised model.
+  // If the system makes no consistency promise for this workload, use its promise for the workload whose client this one reuses. That applies only if
+  // this workload can check the promised model.
   const promise = promised[workload] ?? promises.find((known) => known === promised[client]);
   if (promise !== undefined && !promises.includes(promise)) {
     const what = promises.length === 0 ? `${workload} is not judged by a consistency model` : `there is no ${promise}`;
@@ -248,8 +249,8 @@ function foreignSystem({ system, systemOptions = {} }: GivenOptions, workload: s
       remedy: promises.length === 0 ? 'Leave out this promise.' : `There are: ${promises.join(', ')}.`,
     });
   }
-  // By default, a Node.js program promises no failover time. Many services rely on a single instance or database and cannot serve clients while it is
-  // down.
+  // A system that is a Node.js program (`program`) promises no failover time unless it sets `failoverMs`. Many such services rely on a single
+  // instance or database, and cannot serve clients while that is down.
   const { program, failoverMs = program === undefined ? defaultFailoverMs : null } = definition;
   const dependencies = [...dependenciesOf(definition).keys()];
   return {
@@ -333,7 +334,8 @@ export function assertSound(options: RunOptions): void {
   if (workloadModule === null) workloadNamed(workload);
   const nodes = machinesOf(options);
   const hosts = hostsOf(nodes, options.engines);
-  // Creating a nemesis validates its schedule. Scripted faults need no validation, because their times are fixed.
+  // Create each nemesis and discard it, because creation throws if its schedule is invalid. Scripted runs skip this check, because their fault times
+  // are fixed.
   for (const spec of nemeses.filter((each) => options.script === null && isLoaded(each.replace(/:.*/, ''))))
     createNemesis(spec, { random: seededRandom(seed), nodes, hosts }, options.timeLimitMs);
   if (options.timing !== null) assertTimesFit(options, options.timing);

@@ -30,8 +30,10 @@ export function testedSystem(
 }
 
 /**
- * The observer that reads a run's traces, or undefined if there is none. A user's system uses `brought`, the observer supplied by its module. If the
- * module supplies none, simulations fall back to an observer that shows the messages between nodes.
+ * Returns the observer that parses and checks a run's traces, or undefined if there is none:
+ * - The built-in Raft node has its own.
+ * - A user's system uses the one in `brought`, which comes from its module.
+ * - A simulated user's system without one gets a generic observer, which shows the messages between nodes.
  */
 export function traceObserverOf(
   options: NodeOptions & { readonly foreign: object | null; readonly backend: string },
@@ -55,7 +57,10 @@ export function patienceMsOf({ foreign, timing }: TestedOptions): number {
   return Math.max(defaultPatienceMs, 5 * (timing?.electionTimeoutMs[1] ?? 0));
 }
 
-/** Whether a run must test its clients before the first fault. Built-in clients and clients in scripted runs are already known to work. */
+/**
+ * Whether a run must check that its clients can complete an operation before the first fault. Only a user's system needs this. Scripted runs skip it,
+ * because the run that the script came from has already passed the check.
+ */
 export function hasUntestedClients({ foreign, script }: TestedOptions): boolean {
   return foreign !== null && script === null;
 }

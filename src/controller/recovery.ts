@@ -38,8 +38,8 @@ export async function awaitRecovery(
   const startNs = clock.nowNs();
   const sinceStartMs = (): number => Math.round((clock.nowNs() - startNs) / 1e6);
   record({ type: 'invoke', process: 'nemesis', f: 'recovery', value: { timeoutMs } });
-  // The network between the machines is probed at both the start and the end of recovery. If it was down at the start, the cluster did not get its
-  // full time to recover.
+  // Probe the network between the machines now, and again if recovery fails. An outage at either time means that the system is not to blame. Even if
+  // the network came back in between, the cluster did not get its full time to recover.
   const closedAtFirst = closedLinks(cluster).catch(() => []);
   const silent: { [node: string]: SilentNode } = {};
   const untilAnswers = async (node: string): Promise<number | null> => {
@@ -86,7 +86,10 @@ async function statesOf(cluster: Cluster): Promise<NonNullable<RecoveryValue['st
 
 const statusTimeoutMs = 2000;
 
-/** The links between nodes that drop all messages, such as `n1→n2`. Empty if all nodes run on one machine, where there is no network to fail. */
+/**
+ * Probes all links between nodes, and returns those that are down, such as `n1→n2`. Returns an empty list if all nodes run on one machine, where
+ * there is no network to fail.
+ */
 async function closedLinks(cluster: Cluster): Promise<readonly string[]> {
   if (cluster.hosts.length < 2) return [];
   const open = new Set((await cluster.partitions.probe()).map(({ from, to }) => `${from}→${to}`));
@@ -94,7 +97,10 @@ async function closedLinks(cluster: Cluster): Promise<readonly string[]> {
   return all.filter((link) => !open.has(link));
 }
 
-/** Throws `network-lost` if any link is down. All faults have been healed by this point, so the network itself must be broken. */
+/**
+ * Throws `network-lost` if any link is down. All injected faults have been healed by this point, so a link that is still down means a real network
+ * problem.
+ */
 function requireNetwork(closed: readonly string[]): void {
   if (closed.length === 0) return;
   const links = [...new Set(closed)].join(', ');

@@ -46,7 +46,8 @@ function readCheckedTest(folder: string): TestRecord {
 }
 
 function remedyWithoutHistory({ command, options }: TestRecord): string {
-  // If the run was itself a Docker replay, its command cannot repeat it, because the faults were recorded only in the lost history.
+  // A Docker run that was itself a replay has no command line that can repeat it. Its faults were recorded only in its history file, which is now
+  // missing or damaged.
   const isLost = options.backend !== 'sim' && command.startsWith('raft-chaos replay ');
   return isLost
     ? 'The run cannot be repeated, because only this file had its faults. Restore it.'
@@ -77,8 +78,8 @@ export function readSimulated(folder: string): SimulatedOriginal | null {
 }
 
 /**
- * Whether a replay reproduced the original run. For an invalid run, the replay must show the original's main failure. For any other run, the verdicts
- * must match.
+ * Whether a replay reproduced the original run. If the original was invalid, the replay must show the same failure as the original's first anomaly.
+ * Otherwise, the verdicts must match.
  */
 export function isReproduced(original: Results, replayed: Results): boolean {
   const failure = failureOf(original);

@@ -8,8 +8,8 @@ const periodMs = 500;
 const statusTimeoutMs = 1000;
 
 /**
- * Polls each node twice per second to see whether it is the leader. Role changes are recorded as `node-role` operations for the report. Simulated
- * nodes that write traces do not need this. Returns a function that stops the polling.
+ * Polls each node twice per second to see whether it is the leader. Role changes are recorded as `node-role` operations for the report. This is not
+ * needed for simulated nodes that write traces, because their roles can be read from the traces. Returns a function that stops the polling.
  */
 export function watchRoles(cluster: Cluster, record: RecordOperation): () => Promise<void> {
   const sleeper = cancellableSleep(cluster.clock);

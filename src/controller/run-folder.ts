@@ -48,7 +48,7 @@ export interface TestRecord {
   readonly cluster: Readonly<Record<string, unknown>>;
   /** Each node's trace offset, in nanoseconds. Adding it to a trace timestamp gives the corresponding time in the run's history. */
   readonly traceOffsetsNs: Readonly<Record<string, number>>;
-  /** The point after which the run's failure was inevitable. Known only for some shrunk runs. */
+  /** The time in the run after which its failure was all but inevitable. Only present for some runs that were produced by shrinking a failed run. */
   readonly noReturn?: NoReturn;
   /** How the run ended. Absent if the controller died before the run finished. */
   readonly ending?: RunEnding;
@@ -67,13 +67,14 @@ export function createRunFolder(runsDirectory: string, testName: string, started
   for (let attempt = 1; ; attempt++) {
     const folder = resolve(runsDirectory, testName, attempt === 1 ? time : `${time}-${attempt}`);
     makeDirectories(dirname(folder));
-    // `namesIn` throws if the test's folder is a symbolic link. The runs directory may come from an untrusted source, so a link could point anywhere.
+    // This call is only a safety check: it throws if the test's folder is a symbolic link. The runs directory may come from an untrusted source, and
+    // a link could redirect our writes anywhere.
     namesIn(runsDirectory, testName);
     try {
       mkdirSync(folder);
     } catch (error) {
-      // Another run may have created this folder in the same millisecond, or removed the test's folder because it was empty. Retry with a different
-      // name.
+      // Retry with a different name. EEXIST means that another run started in the same millisecond. ENOENT means that another run has just removed
+      // the parent folder because it was empty.
       if (['EEXIST', 'ENOENT'].includes((error as NodeJS.ErrnoException).code ?? '') && attempt < 100) continue;
       throw writeError(error, folder);
     }
@@ -157,8 +158,8 @@ export function writeRunJson(folder: string, name: string, document: TestRecord 
 }
 
 /**
- * Reads `test.json`. The command is rebuilt from the options, because the file may be untrusted and people copy and paste commands. Throws a
- * UsageError if the folder does not contain a valid run.
+ * Reads `test.json`. The stored `command` is replaced with one rebuilt from the options, because users paste it into a shell and the file may be
+ * untrusted. Throws a UsageError if the folder does not contain a valid run.
  */
 export function readTestRecord(folder: string): TestRecord {
   const record = readRunJson(folder, runFiles.test);
@@ -204,8 +205,8 @@ export function readResults(folder: string): Results | null {
 }
 
 /**
- * The maximum size of a JSON file, in bytes. This is far more than any run produces. A limit is needed because several copies of the text must fit in
- * memory.
+ * The maximum size of a JSON file that is read from a run's folder, in bytes. This is far more than any run produces. Parsing holds several copies of
+ * the text in memory, so a huge file could exhaust it.
  */
 const mostJsonBytes = 1 << 28;
 

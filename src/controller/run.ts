@@ -40,8 +40,8 @@ export interface RunContext extends FaultContext {
 
 interface TriedContext extends RunContext {
   /**
-   * Tests the failover time promised by a user's system, and determines how long the first fault lasts. Undefined for the built-in Raft node and for
-   * systems that promise no failover time.
+   * Tests the failover time that a user's system promises, by keeping the first fault active until clients are served again or that time has clearly
+   * passed. Undefined for the built-in Raft node and for systems that promise no failover time.
    */
   readonly trial: FailoverTrial | undefined;
 }
@@ -99,7 +99,10 @@ export async function executeRun(given: RunContext): Promise<void> {
     { ...options, nodes },
   );
 
-  /** Observations made before the history begins, while the first leader was being elected. */
+  /**
+   * Node crashes and rule violations seen before the history begins, while waiting for the first leader. They are buffered here and recorded once it
+   * begins.
+   */
   let early: NewOperation[] | null = [];
   const observed = (f: string, about: unknown, value: unknown): void => {
     for (const operation of [
@@ -120,7 +123,8 @@ export async function executeRun(given: RunContext): Promise<void> {
   try {
     if (cluster.system.status !== undefined) {
       const isLeaderless = await hasNoLeader(cluster, machine, options.recoveryTimeoutMs, interrupt);
-      // If a node has already crashed or violated a rule, continue without a leader so that the verdict reports the problem.
+      // Having no leader normally aborts the run with a harness error. If a node has already crashed or violated a rule, continue instead, so that
+      // the verdict reports that problem.
       if (isLeaderless && early.length === 0) throw await noLeader(cluster);
     }
     if (interrupt.requested) return;
@@ -211,7 +215,8 @@ async function recoverAndRead(
   workload: WorkloadRun,
   machine: MachineWatch,
 ): Promise<void> {
-  // `stop` keeps the clients from generating more load. Pending operations may still complete, but they do not count toward recovery.
+  // Stop generating load, but do not wait for pending operations yet. Recovery is tested with new operations, so pending ones that succeed do not
+  // count as recovery.
   enter('recovering');
   const ended = clients.stop();
   const perform = clients.perform.bind(clients);
@@ -226,8 +231,8 @@ async function recoverAndRead(
       restoresMembership: cluster.system.administration?.changeMembers !== undefined,
     });
   }
-  // Record the nodes' connections now. Every node has just served a client, so it has opened all the connections it needs. Built-in nodes are skipped
-  // because their connections never vary.
+  // Record which network connections each node has opened. This is a good time, because every node has just served a client and so has opened all
+  // that it needs. Skip this for the built-in Raft node, whose connections never vary.
   if (options.foreign !== null) {
     record({ type: 'invoke', process: 'nemesis', f: connectionsSeen });
     const value = await cluster.connections().catch(() => []);
@@ -276,8 +281,8 @@ function mainPhase(
       forget();
       settle();
     };
-    // If all faults are already healed, the timer callback ends the phase directly. Waiting for another promise to settle would let virtual time
-    // advance.
+    // Track the two conditions (time is up, faults are healed) with flags rather than by combining promises. The timer callback can then end the
+    // phase directly. Waiting for one more promise to settle would let virtual time advance.
     let [isTimeUp, areFaultsOver] = [false, isCutOff];
     const endIfOver = (): void => {
       if (isTimeUp && areFaultsOver) end(resolve);

@@ -1,7 +1,10 @@
 import type { RandomPlace } from '../base/random.ts';
 import type { PlannedFault } from '../nemesis/plan.ts';
 
-/** A fixed list of faults and operations for a simulated run, plus how the run ends. Removing one operation does not affect the others. */
+/**
+ * A fixed list of faults and operations for a simulated run, plus how the run ends. Each operation has its own time and random state, so any of them
+ * can be removed to shrink the run without changing the others.
+ */
 export interface Script {
   readonly faults: readonly PlannedFault[];
   readonly operations: readonly ScriptedOperation[];

@@ -79,7 +79,7 @@ export interface SimulationExtras {
 
 export interface Renewal {
   readonly atMs: number;
-  /** Identifies the continuation. Each value selects a different random sequence. */
+  /** Selects the random sequence that the run uses after it is reseeded. Each value makes the run continue differently. */
   readonly future: number;
 }
 
@@ -130,7 +130,7 @@ export async function simulateUnjudged(
   } finally {
     // If the run failed, operations may still complete while the nodes shut down. Do not record them.
     writer = null;
-    // Simulated programs hold on to memory until their nodes are stopped.
+    // Stop the cluster even though it is only simulated, because its programs hold on to memory until their nodes are stopped.
     await cluster.stop();
   }
 }

@@ -41,7 +41,7 @@ export interface StoredRunRequest {
   readonly system?: SystemDefinition | undefined;
   /** A fixed list of faults to inject. If absent, the nemeses choose the faults. */
   readonly plan?: readonly PlannedFault[];
-  /** The point after which the run's failure was inevitable, if known from earlier runs. */
+  /** The time in the run after which its failure is all but inevitable, if an earlier analysis of the same run has determined it. */
   readonly noReturn?: NoReturn;
   readonly command: string;
   /** Whether the run replays an earlier one. A replay does not update the `latest` symlink. */
@@ -74,7 +74,7 @@ export interface StoredRun {
   readonly test: TestRecord;
   readonly results: Results;
   readonly operations: readonly Operation[];
-  /** The observer supplied by the user's module. */
+  /** The system-specific code from the user's module for inspecting nodes, for example by parsing their traces. Undefined if there is none. */
   readonly observer: SystemObserver | undefined;
   /** The hash of `history.jsonl`. Two simulated runs with the same hash are identical. */
   readonly historySha256: string;
@@ -113,7 +113,8 @@ export async function storedRun(request: StoredRunRequest): Promise<StoredRun> {
   } catch (error) {
     failure = error;
   }
-  // Report the first error, because later errors are often consequences of it.
+  // The run, the log collection and the cluster shutdown can each fail. Keep going, and report only the first error, because later ones are often
+  // consequences of it.
   const collectFailure = await collect(cluster, recorder, folder);
   // If the user may want to keep the cluster, defer its removal until the verdict is known.
   const canKeep = request.keepCluster === true && recorder.operations !== null && !interrupt.forced;
@@ -141,7 +142,7 @@ export async function storedRun(request: StoredRunRequest): Promise<StoredRun> {
   return lateFailure === null ? run : failedSince(run, asChaosError(lateFailure, 'removing the cluster'));
 }
 
-/** Adds a failure to the results of an already judged run and rewrites the results file. */
+/** Adds a harness error that occurred after the run was judged to the run's results, and rewrites the results file. */
 export function failedSince(run: StoredRun, error: ChaosError): StoredRun {
   const results = withFailure(run.results, error);
   try {

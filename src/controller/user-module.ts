@@ -19,7 +19,8 @@ export async function loadSystem(path: string): Promise<LoadedSystem> {
 
 /**
  * Validates a system definition and prepares it for use in runs. `name` identifies the system in error messages. `file` is the module that contains
- * the definition, or null if the definition was created programmatically. In that case, its paths are relative to the current directory.
+ * the definition, and relative paths in the definition are resolved against its folder. If `file` is null, they are resolved against the current
+ * directory.
  */
 export async function preparedSystem(
   given: SystemDefinition,
@@ -69,8 +70,8 @@ function programAt(file: string, module: string): string {
 }
 
 /**
- * Loads nemeses from a user's module, which must export either a schedule or a single nemesis. Returns them in command-line syntax. `options` is the
- * option string that follows the path. Throws a UsageError if the module exports neither.
+ * Loads nemeses from a user's module, which must export either a single nemesis or a schedule (an array). Returns them in `--nemesis` syntax.
+ * `options` is the text that follows the path on the command line, such as `:every=10`. Throws a UsageError if the module exports neither.
  */
 export async function loadNemeses(path: string, options: string): Promise<readonly string[]> {
   const loaded = await loadModule('--nemesis', path);

@@ -18,7 +18,10 @@ export interface PostgresOptions {
 const port = 5432;
 const startFile = '/etc/postgresql-start.sql';
 
-/** Initializes the server in a staging directory, so that a container killed during initialization starts over. */
+/**
+ * The container's startup script. On the first start, it initializes the database in a staging directory, and moves that into place only when done. A
+ * container killed during initialization therefore starts over instead of using half-initialized data.
+ */
 const startScript = `set -e; user=$1 database=$2; shift 2
 as='setpriv --reuid=postgres --regid=postgres --clear-groups'; bin=$(ls -d /usr/lib/postgresql/*/bin | tail -n 1)
 if [ ! -d /data/postgres ]; then
@@ -35,7 +38,10 @@ exec $as $bin/postgres -D /data/postgres -k /tmp -c 'listen_addresses=*' "$@"`;
 
 /**
  * A PostgreSQL server for use in a system's `dependencies`. Docker runs use the Debian package. Simulations use @electric-sql/pglite, which must be
- * installed separately. Faults kill the server only if `settings` keep it fully durable, as PostgreSQL's defaults do.
+ * installed separately.
+ *
+ * The server is declared to survive pauses, kills and power cuts. If `settings` turn off `fsync`, `synchronous_commit` or `full_page_writes`, it
+ * could lose data, so it is declared to survive only pauses.
  */
 export function postgres(options: PostgresOptions = {}): Required<Pick<Dependency, 'port' | 'simulate'>> & Dependency {
   const { database = 'postgres', user = 'postgres', settings = {}, files = [], sql: more = '' } = options;

@@ -20,7 +20,8 @@ export function redis(settings: RedisSettings = {}): Dependency & { readonly por
     image: { packages: ['redis-server'] },
     command: () => command,
     simulate: async (machine) => {
-      // Create the log directory in advance. Redis never syncs its directory entry, and relies on the file system to do so along with the first file.
+      // Create the directory for the append-only files in advance, so that it survives a power loss. Redis would create it without syncing the parent
+      // directory, relying on the file system to persist it when the first file inside is synced.
       machine.files.provide(`/data/${settings['appenddirname'] ?? 'appendonlydir'}`, {
         kind: 'directory',
         list: () => [],

@@ -3,8 +3,8 @@ import { placeOf, type TracedMessage, TrafficReader } from '../hosted/traffic.ts
 import type { SimulatedMachine } from '../system/definition.ts';
 
 /**
- * Wraps the sockets of a machine whose server is not a hosted program. The server's messages are added to the node's trace so that reports can show
- * them.
+ * Wraps a simulated machine's sockets so that their traffic is added to the node's trace and appears in reports. Used for servers that access the
+ * simulated sockets directly, such as Redis and PostgreSQL.
  */
 export function tracedSockets({ sockets, trace }: Pick<SimulatedMachine, 'sockets' | 'trace'>): Sockets {
   if (trace === null) return sockets;

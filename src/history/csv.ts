@@ -37,7 +37,7 @@ export class CsvParser {
     this.history.take(Object.fromEntries(this.#names.map((name, at) => [name, valueIn(cells[at] ?? '')])), place);
   }
 
-  /** Returns the remaining operations. Call this after the last line. */
+  /** Finishes parsing and returns any operations not yet drained from `history`. Call this after the last line. */
   end(): ReadHistory {
     if (this.#row !== '') throw this.history.bad('the file ends within a quoted cell', { line: this.#line });
     return this.history.end(null);
@@ -52,8 +52,8 @@ function cellsOf(row: string, separator: string): string[] {
 }
 
 /**
- * Converts a cell to a value. An empty cell becomes null. JSON arrays and objects are parsed. A number is parsed only if formatting it would give
- * back the same text.
+ * Converts a cell to a value. An empty cell becomes null. JSON arrays and objects are parsed. Numbers are parsed only in their canonical form: `7`
+ * and `1.5` become numbers, but `007` and `1.50` remain strings.
  */
 function valueIn(cell: string): unknown {
   const text = cell.trim();

@@ -1,8 +1,8 @@
 import { UsageError } from '../base/errors.ts';
 
 /**
- * Decodes a file into text chunks with arbitrary boundaries. Invalid bytes are an error, because replacing them could make two different messages
- * compare equal. The file may end in the middle of a character.
+ * Decodes a UTF-8 file into chunks of text, which may end mid-line. Invalid bytes are an error, because replacing them with U+FFFD could make two
+ * different messages compare equal. An incomplete character at the very end of the file is ignored.
  */
 export function* textsOf(path: string, source: Iterable<Uint8Array>): Generator<string> {
   const decoder = new TextDecoder('utf-8', { fatal: true });
@@ -36,7 +36,9 @@ function linesIn(text: string): number {
   return count;
 }
 
-/** The maximum length of a line, in characters. This bounds memory use for files in other formats, which may have no line breaks. */
+/**
+ * The maximum length of a line, in characters. Without it, a file in the wrong format that has no line breaks would be buffered whole as one line.
+ */
 const longestLine = 1 << 28;
 
 /** Yields a file's lines in batches. */

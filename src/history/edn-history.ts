@@ -28,7 +28,7 @@ export class EdnHistoryParser {
     }
   }
 
-  /** Returns the remaining operations. Call this after the last chunk. */
+  /** Finishes parsing and returns any operations not yet drained from `history`. Call this after the last chunk. */
   end(): ReadHistory {
     let torn: EdnPlace | null;
     try {

@@ -93,7 +93,7 @@ const mostNames = 10_000;
 
 /** Copies a string so that it does not retain the file chunk it was sliced from. */
 export function ownText(text: string): string {
-  // JavaScript engines copy short strings anyway.
+  // A short slice needs no copy, because JavaScript engines store it separately from the original string.
   return text.length <= 12 ? text : decoder.decode(encoder.encode(text));
 }
 

@@ -8,7 +8,10 @@ export function* ednLines(operations: Iterable<Operation>, isKeyed: boolean): Ge
   for (const operation of operations) yield `${formatEdnOperation(operation, isKeyed)}\n`;
 }
 
-/** Whether every client operation has a key. Only then can a parser split the `[k v]` pairs back into keys and values. */
+/**
+ * Whether every client operation has a key. Only then may keys be written into the values as `[k v]`, because a parser treats such pairs as keys and
+ * values only if all operations have them.
+ */
 export function isIndependent(operations: readonly Operation[]): boolean {
   const ofClients = operations.filter(({ process }) => process !== 'nemesis');
   return ofClients.length > 0 && ofClients.every(({ key }) => key !== undefined);

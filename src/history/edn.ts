@@ -29,8 +29,8 @@ export function parseEdn(text: string): EdnValue {
 
 type Frame = {
   /**
-   * The kind of unfinished form. `skip` discards the next form, and `tag` applies a tag to it. The `spread` kinds emit each element of a list or
-   * vector individually.
+   * The kind of form being parsed. `skip` is a prefix that discards the next form (`#_` or `^`), and `tag` is a prefix that tags it. The `spread`
+   * kinds are a top-level list or vector whose elements are emitted one at a time instead of being collected.
    */
   readonly kind: 'list' | 'vector' | 'map' | 'set' | 'spread list' | 'spread vector' | 'skip' | 'tag';
   readonly place: EdnPlace;
@@ -144,8 +144,8 @@ export class EdnReader {
   }
 
   /**
-   * Consumes a JSON comma or colon. Returns false if there is none. EDN ignores commas, but a JSON parser must not, because a program that prints
-   * `[1,,2]` may mean a null element.
+   * Consumes a JSON comma or colon. Returns false if there is none. A missing or extra separator is an error. Ignoring commas, as EDN does, would
+   * read `[1,,2]` as `[1,2]`, although the writer may have meant `[1,null,2]`.
    */
   #readSeparator(character: string, place: EdnPlace): boolean {
     const isSeparator = character === ',' || character === ':';

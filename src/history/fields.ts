@@ -41,8 +41,9 @@ export const noName = 'f: expected the name of the operation, found nothing';
 const aTime = 'a number, or a text such as "2026-01-31T12:00:00.123456Z"';
 
 /**
- * Builds an operation from the fields read from a file. The time is set later. `f` is empty if a completion omits it. If the fields are already in
- * the native format, the same object is returned, because copying it would cost as much as parsing it.
+ * Builds an operation from the fields read from a file. The caller sets the time. If a completion has no `f`, the result has an empty `f`.
+ *
+ * If `fields` already has exactly the shape of an `Operation`, it is returned as is, because copying it would cost as much as parsing it.
  */
 export function operationOf(fields: Fields, index: number): Draft {
   if (fields['index'] === index && isOurs(fields)) return fields as unknown as Draft;

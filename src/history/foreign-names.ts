@@ -2,8 +2,8 @@ import { type Fields, isRecord, recordOf } from '../base/value-checks.ts';
 import { isMissing, types } from './fields.ts';
 
 /**
- * Maps the names used in a file to native field names, or to native values of `f` and `type`. Mapping a field to the empty string drops it. `args.0`
- * denotes the first element of the `args` field.
+ * Translates a file's vocabulary into this package's. An entry renames either a field (`client` to `process`) or a value of `f` or `type` (`success`
+ * to `ok`). Mapping a field to the empty string drops it. `args.0` denotes the first element of the `args` field.
  */
 export type Renaming = ReadonlyMap<string, string>;
 
@@ -26,7 +26,10 @@ const otherNames = {
 
 type OurName = keyof typeof otherNames;
 
-/** Common aliases for the operation types. A failed call may still have taken effect, so it counts as `info`. */
+/**
+ * Words that other tools use for each operation type. Words such as `error` and `failed` map to `info` rather than `fail`, because the call may still
+ * have taken effect.
+ */
 const typeWords: Readonly<Record<string, RegExp>> = {
   invoke: /^(invoked|call|begin|start|request|send)$/i,
   ok: /^(ok|success|successful|succeeded|true|done|completed?|committed|return|returned|end|finish|response|200)$/i,
@@ -50,8 +53,8 @@ const withoutValue: readonly unknown[] = [...readers, 'delete', 'del', 'acquire'
 const answering: readonly unknown[] = ['cas', 'contains', 'remove', 'increment', 'decrement'];
 
 /**
- * Detects fields whose names differ from those in the native format. Ignoring such a field would produce a wrong verdict: a missing result would be
- * treated as null, and calls from different clients or on different keys would be conflated.
+ * Detects fields that a file names differently from this package, such as `client` for `process`. Ignoring them would produce a wrong verdict. For
+ * example, an unrecognized result would be read as null, and an unrecognized key would make all calls appear to use the same key.
  */
 export class ForeignNames {
   renaming: Renaming = new Map();
@@ -115,8 +118,8 @@ export class ForeignNames {
   }
 
   /**
-   * If no call in the file has a `result` field, finds the unknown field that must hold the results. Returns a map from that field's name to
-   * `result`. Call this at the end of the file.
+   * Guesses which field holds the results if no call in the file has a `result` field. The guess is the first unknown field seen on a read that had
+   * no result. Returns a map from that field's name to `result`, or an empty map if there is no guess. Call this at the end of the file.
    */
   meantByAll(): ReadonlyMap<string, string> {
     return new Map(this.#hasResults ? [] : [...this.#besideReads].slice(0, 1).map((name) => [name, 'result']));
@@ -176,8 +179,8 @@ function without(fields: Fields, name: string): Fields {
 }
 
 /**
- * Separates native fields from unknown ones, and lists the possible meanings of each unknown field. Nested fields are treated like top-level ones,
- * and an argument list is split into a key and a value.
+ * Finds an operation's unknown fields, and lists the standard fields that each might stand for. Nested fields are listed by path, such as
+ * `request.key`. For an argument list such as `args: ["x", 3]`, `args.0` is taken to be the key and `args.1` the value.
  */
 function apart(fields: Fields): { readonly own: Fields; readonly strangers: ReadonlyMap<string, readonly OurName[]> } {
   const strangers = new Map<string, readonly OurName[]>();
@@ -205,8 +208,8 @@ function apart(fields: Fields): { readonly own: Fields; readonly strangers: Read
 }
 
 /**
- * Whether a nested object holds operation fields, such as the key. If `isValue` is set, the object could also be a value written by a client, so it
- * qualifies only if it has a key, or both a value and a result.
+ * Whether a nested object is a wrapper around operation fields, as in `request: { key, value }`. `isValue` means that the object is in the `value`
+ * field, where it could also be data that a client wrote. In that case it counts as a wrapper only if it has a key, or both a value and a result.
  */
 function holdsFields(object: Fields, isValue: boolean): boolean {
   const parts = Object.keys(object).map(meaningsOf);

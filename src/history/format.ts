@@ -26,7 +26,7 @@ export function formatOf(beginning: string, path: string): HistoryFormat {
   if (/^[rw](?:\s*\(\s*-?\d+\s*,|\s+-?\d+\s+-?\d+\s*$)/m.test(text.split('\n', 1)[0] ?? '')) return 'plume';
   if (/^(?:"?[A-Za-z][\w .-]*"?[,;\t]){2,}"?[A-Za-z][\w .-]*"?\r?$/.test(text.split('\n', 1)[0] ?? '')) return 'csv';
   if (/^\[?\s*\{\s*(?:"(?:[^"\\]|\\.)*"\s*:|\})/.test(text)) return isOneALine(text) ? 'jsonl' : 'json';
-  // Python prints dicts with single quotes, which is not valid JSON. The JSONL parser has a specific error message for this.
+  // Python prints dicts with single quotes, which is not valid JSON. Choose `jsonl` anyway, because that parser's error message explains the mistake.
   if (/^\[?\s*\{\s*'/.test(text)) return 'jsonl';
   // A file that ends inside its first field name is probably a truncated history written by this package.
   if (/^\{\s*(?:"(?:[^"\\]|\\.)*"?\s*)?$/.test(text)) return 'jsonl';
@@ -36,7 +36,7 @@ export function formatOf(beginning: string, path: string): HistoryFormat {
   return isKeyValue(firstLine) ? 'porcupine' : 'edn';
 }
 
-/** Whether a file in one of Porcupine's formats is EDN. */
+/** Whether a Porcupine test file is in EDN. Porcupine's other test files consist of Jepsen log lines. */
 export function isEdn(beginning: string): boolean {
   return /^\s*[[({#]/.test(beginning);
 }

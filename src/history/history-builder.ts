@@ -17,7 +17,7 @@ export interface FilePlace {
   readonly column?: number;
 }
 
-/** A file's remaining operations, plus warnings about anything unusual in the file. */
+/** The result of finishing a file: the operations not already returned while streaming, plus warnings about anything unusual in the file. */
 export interface ReadHistory {
   readonly operations: readonly Operation[];
   readonly warnings: readonly string[];
@@ -48,15 +48,18 @@ export class HistoryBuilder {
   /** Maps each operation's index to its line in the file. */
   lines = new Lines();
   readonly names = new ForeignNames();
-  /** The unknown field names in this file, and the location of the first one. */
+  /**
+   * The fields that appear to be standard fields under other names, such as `client` for `process`, and where the first was seen. If this is set, the
+   * file is rejected with a suggested `--rename` option.
+   */
   #foreign: ForeignFields | null = null;
   /** Whether the file may start mid-history, with completions whose invocations are missing. */
   isPartial = false;
   /** The maximum clock skew between the machines that wrote the file. */
   clockErrorNs = 0;
   /**
-   * Completions that have no invocation because the file starts mid-history. They are treated as `info`. Their original types are saved in case the
-   * file turns out to contain only completions.
+   * The original types of completions whose invocations precede the start of the file. Such completions are changed to `info`. If the file turns out
+   * to have no invocations at all, the original types are restored.
    */
   readonly #ends = new Map<Draft, Draft['type']>();
   readonly #begun = new Set<unknown>();
@@ -73,7 +76,10 @@ export class HistoryBuilder {
   #ownIndices: Lines | null = new Lines();
   /** The first operation whose `index` field differs from its position. */
   #renumbered: { readonly own: unknown; readonly index: number } | null = null;
-  /** The indices of completions that shared an object with their invocation in the file. */
+  /**
+   * The indices of completions that were split from a record describing a whole call, with `start` and `end`. Each one's invocation is at the
+   * preceding index.
+   */
   readonly #joined = new Set<number>();
   #namesProcesses = false;
   #hasInvocations = false;
@@ -98,7 +104,10 @@ export class HistoryBuilder {
     else this.#takeCall(said, place);
   }
 
-  /** Returns the operations added since the last call. Returns an empty list if their order or keys depend on the unread part of the file. */
+  /**
+   * Returns the operations added since the last call. Returns an empty list if they must be held until the end of the file, either to be sorted or
+   * because their values may be `[key, value]` pairs that need splitting.
+   */
   drain(): readonly Operation[] {
     if (!this.#isInOrder || this.#mayHaveKeys !== false) return [];
     const operations = this.#operations;
@@ -107,8 +116,8 @@ export class HistoryBuilder {
   }
 
   /**
-   * Returns the remaining operations. Call this after adding the last operation. `torn` is the location of an incomplete operation at the end of the
-   * file, or null if there is none.
+   * Finishes the history and returns the operations that `drain` has not returned. Call this after adding the last operation. `torn` is the location
+   * of an incomplete operation at the end of the file, or null if there is none.
    */
   end(torn: FilePlace | null): ReadHistory {
     const meant = this.names.meantByAll();
@@ -146,13 +155,13 @@ export class HistoryBuilder {
   }
 
   /**
-   * Renames foreign fields to their native names. Returns null if a required field appears under a different name. In that case the file is rejected,
-   * but only after reading enough operations to list all such names.
+   * Applies the user's `--rename` option to an operation's fields. Returns null once any operation appears to use an unknown name for a field that it
+   * lacks. The file is then rejected, but only after up to 1,000 more lines, so that one error can list all such names.
    */
   #inOurNames(fields: Fields, place: FilePlace): Fields | null {
     let said = this.names.renamed(fields);
-    // Analyze the fields repeatedly. The operation name determines which other fields are missing, and the name itself may only have been identified
-    // in the previous pass.
+    // Repeat until no new alias is found, because one alias can reveal another. For example, once `op` is recognized as `f`, its value shows which
+    // other fields the operation needs.
     for (let meant = this.names.meantBy(said); meant.size > 0; meant = this.names.meantBy(said)) {
       this.#foreign = { place, ...this.#foreign, meant: new Map([...(this.#foreign?.meant ?? []), ...meant]) };
       const known = this.names.renaming.size;
@@ -215,14 +224,16 @@ export class HistoryBuilder {
     const invocation = operationOf({ ...said, type: 'invoke', error: null, version: null }, this.#count);
     this.#setTime(invocation, start);
     this.#add(invocation, place, index);
-    // A transaction's `result` may be null if its `value` is already complete, for example because it only writes.
+    // If a transaction's `result` is null, use its `value` as the result, unless the value has reads that are all still unanswered. A write-only
+    // transaction, for example, has nothing to return.
     const isSaid = result !== undefined && (result !== null || said.f !== 'txn' || asksOnly(value));
     const answer = isSaid ? result : value;
     // Some programs set `error` to an empty string on success.
     const hasFailed = error !== undefined && error !== null && error !== '';
     const outcome = type ?? (hasReturned && !hasFailed ? 'ok' : 'info');
     const completion = operationOf({ ...said, type: outcome, value: answer, error, version }, this.#count);
-    // A call that never returned may take effect at any time after it started, so its completion is stamped with the start time.
+    // A call that never returned has no end time, so use its start time. This does not limit when the call may take effect, because an `info` call
+    // may do so at any later time.
     this.#setTime(completion, hasReturned ? end : start);
     if ((completion.time as number) < (invocation.time as number)) {
       throw this.bad(
@@ -241,8 +252,8 @@ export class HistoryBuilder {
     }
     this.#joined.add(this.#count);
     this.#add(completion, place, index);
-    // Two calls count as overlapping if one ends exactly when the other starts. Line order cannot express that, so the operations are sorted at the
-    // end.
+    // Records of whole calls always need sorting at the end, even if their times are in order. A call that starts exactly when another ends counts as
+    // overlapping it, so its invocation must move before the other's completion.
     if (this.#isInOrder) this.#leaveOrder();
   }
 

@@ -16,16 +16,16 @@ export class OrderCheck {
   #meets = false;
 
   /**
-   * Whether the file has several processes but no overlapping calls. This is rare unless the program logs both the invocation and the completion when
-   * a call returns.
+   * Whether the file has several processes but no overlapping calls. This suggests that the program logs each invocation only when the call returns,
+   * which hides the real concurrency.
    */
   get isSuspiciouslySequential(): boolean {
     return !this.#overlaps && this.#calls >= enoughCalls && this.#underWay.size > 1;
   }
 
   /**
-   * Whether no calls overlapped, but at least one started exactly when another ended. If the program logs both lines when a call returns, the true
-   * order of those calls is unknown.
+   * Whether no calls overlap in line order, but one starts at the same timestamp at which another process's call ends. Those two calls may really
+   * have overlapped, if the program logs each invocation only when the call returns.
    */
   get isSequentialByLinesOnly(): boolean {
     return !this.#overlaps && this.#meets;

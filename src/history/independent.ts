@@ -1,12 +1,13 @@
 import { type Operation, type Pair, pairOperations } from './operation.ts';
 
 /**
- * Splits keys from values. Jepsen's `independent` workloads record the value `v` for key `k` as `[k v]`.
+ * Moves keys out of the values into the `key` field. Jepsen's `independent` workloads record the value `v` for key `k` as `[k v]`.
  *
- * A history is keyed if all client values are pairs. Reads and cas operations make this unambiguous: in an unkeyed history, a read is invoked with no
- * value, and a cas has a pair of values rather than a key and a pair. A successful completion must repeat its key.
+ * The history is changed only if every client invocation has such a pair, and every `ok` completion with a value repeats its invocation's key. A
+ * history without keys is not mistaken for one with keys: its reads are invoked with `nil` rather than `[k nil]`, and its cas operations with
+ * `[old new]` rather than `[k [old new]]`.
  *
- * `isWhole` indicates that the file has one object per call. In such a file, results may omit the key if reads are invoked with `[k nil]`.
+ * `isWhole` means that the file has one record per call. If such a file invokes a read with `[k nil]`, its results need not repeat the key.
  */
 export function splitIndependentKeys(operations: readonly Operation[], isWhole: boolean): readonly Operation[] {
   const pairs = pairOperations(operations).filter(({ invocation }) => invocation.process !== 'nemesis');
@@ -25,7 +26,10 @@ export function splitIndependentKeys(operations: readonly Operation[], isWhole: 
 
 type Tuple = readonly [key: string | number, value: unknown];
 
-/** Whether an invocation's value might be a `[key, value]` pair. In most histories, the first invocation is enough to rule out keys. */
+/**
+ * Whether an invocation's value might be a `[key, value]` pair. A single invocation that fails this test shows that the history does not use such
+ * pairs.
+ */
 export function mayHaveKeys({ f, key, value }: Operation): boolean {
   if (key !== undefined || !isTuple(value)) return false;
   return f !== 'cas' || (Array.isArray(value[1]) && value[1].length === 2);

@@ -40,7 +40,7 @@ export class JepsenLinesParser {
     );
   }
 
-  /** Returns the remaining operations. Call this after the last line. */
+  /** Finishes parsing and returns any operations not yet drained from `history`. Call this after the last line. */
   end(): ReadHistory {
     if (this.#count === 0) throw this.history.bad('no line of the file is an operation', { line: this.#line });
     const { operations, warnings } = this.history.end(null);

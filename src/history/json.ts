@@ -81,7 +81,10 @@ function endOfString(text: string, start: number): number {
   return text.length;
 }
 
-/** Replaces long integers in JSON text with strings that carry a unique prefix. Returns null if there are no long integers. */
+/**
+ * Replaces each integer beyond 2^53 in JSON text with a string such as `"#9007199254740993"`, so that `JSON.parse` does not round it. The prefix,
+ * returned as `mark`, starts no other string in the text. Returns null if there are no such integers.
+ */
 function markLongs(text: string): { readonly text: string; readonly mark: string } | null {
   let mark = '#';
   while (text.includes(`"${mark}`)) mark += '#';

@@ -27,7 +27,7 @@ export class JsonlParser {
     if (parsed !== undefined) this.history.take(parsed, { line: this.#line });
   }
 
-  /** Returns the remaining operations. Call this after the last line. */
+  /** Finishes parsing and returns any operations not yet drained from `history`. Call this after the last line. */
   end(): ReadHistory {
     const { operations, warnings } = this.history.end(null);
     if (this.#torn === null) return { operations, warnings };

@@ -1,7 +1,10 @@
 import { smallest } from '../base/binary-search.ts';
 /** Stores each operation's line number. Uses little memory when most lines contain exactly one operation. */
 export class Lines {
-  /** The operation indices at which the offset between line number and index changes. `#distances` holds the corresponding offsets. */
+  /**
+   * Line numbers are stored as ranges of operations in which `line - index` is constant. This array holds each range's first index, and `#distances`
+   * holds its `line - index`.
+   */
   readonly #firsts: number[] = [];
   readonly #distances: number[] = [];
 

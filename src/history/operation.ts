@@ -35,8 +35,8 @@ export interface Operation {
 }
 
 /**
- * An event's original position in the file. It is retained when events are reordered to allow for clock skew (`--clock-error`). The original order is
- * reliable within a single process and within a single node.
+ * An event's original position in the file, kept when events are reordered to allow for clock skew (`--clock-error`). Skew does not affect two events
+ * from the same process or the same node, so their original order can still be trusted.
  */
 export interface RecordedPlace {
   readonly place: number;
@@ -49,7 +49,10 @@ export function recordedPlaceOf({ index, recorded }: Operation): number {
   return recorded?.place ?? index;
 }
 
-/** The client that made a call. When allowing for clock skew, one client's calls may be spread across several processes. */
+/**
+ * The client that made a call, as recorded in the file. This can differ from `process`, because reordering for clock skew may spread one client's
+ * calls across several processes.
+ */
 export function sessionOf({ process, recorded }: Operation): Operation['process'] {
   return recorded?.process ?? process;
 }

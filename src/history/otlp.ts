@@ -5,10 +5,13 @@ import { parseJson } from './json.ts';
 
 /**
  * Parses OpenTelemetry spans (JSON-encoded OTLP). Each span is a call, and its attributes are the call's fields. Spans with no key, value or result
- * are skipped. A span with an error may still have taken effect.
+ * are skipped. A span with an error status completes as `info`, because the call may still have taken effect.
  */
 export class OtlpParser extends JsonHistoryParser {
-  /** Spans that were skipped because they do not describe an operation. Only the earliest ones are kept, for use in error messages. */
+  /**
+   * The first 1,000 spans that were skipped for having no key, value or result. If no span turns out to be a call, the error message lists their
+   * attributes.
+   */
   readonly #others: Fields[] = [];
   #passedOver = 0;
   #calls = 0;
@@ -27,7 +30,8 @@ export class OtlpParser extends JsonHistoryParser {
 
   override end(): ReadHistory {
     if (this.#calls === 0) {
-      // If the skipped spans have attributes that resemble native field names, this throws an error that lists them.
+      // No span was recognized as a call, so the file is rejected. First pass the skipped spans to the history builder. If their attributes look like
+      // standard fields under other names, it throws a more helpful error that suggests a `--rename` option.
       for (const fields of this.#others) this.history.take(fields, { line: 1 });
       super.end();
       const names = new Set(this.#others.flatMap((fields) => Object.keys(fields)));
@@ -73,7 +77,10 @@ function attributesOf(holder: unknown): Fields {
   return Object.fromEntries(listOf(holder, 'attributes').map(({ key, value }) => [key, attributeValue(value)]));
 }
 
-/** Decodes an attribute value such as `{"intValue": "5"}`. Attributes cannot contain nested lists, so such lists are encoded as JSON strings. */
+/**
+ * Decodes an attribute value such as `{"intValue": "5"}`. A string that holds a JSON array or object is parsed too, because that is the only way to
+ * put a nested list in an attribute.
+ */
 function attributeValue(value: unknown): unknown {
   const [kind, held] = Object.entries(recordOf(value))[0] ?? [];
   switch (kind) {

@@ -17,7 +17,8 @@ export function completeBy(invocation: Draft, completion: Draft): string | null 
   }
   const mismatch = transactionMismatch(invocation.value, completion.value);
   if (mismatch === null || completion.type === 'ok') return mismatch;
-  // An unsuccessful completion's value may be incomplete, so use the invocation's value instead.
+  // A failed or indeterminate transaction may report only some of its reads and writes. Accept the mismatch, and use the full list from the
+  // invocation.
   completion.value = invocation.value;
   return null;
 }

@@ -46,7 +46,7 @@ export class PlumeParser {
     else known.accesses.push(access);
   }
 
-  /** Returns the remaining operations. Call this after the last line. */
+  /** Converts the parsed transactions to operations and returns them. Call this after the last line. */
   end(): ReadHistory {
     for (const { session, isAborted, accesses, place } of this.#transactions.values()) {
       const value = accesses.map(([f, key, found]) => {

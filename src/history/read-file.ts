@@ -20,7 +20,7 @@ export interface HistoryStream {
   readonly lineOf: (index: number) => number;
 }
 
-/** Information needed to interpret a file that is not stored in the file itself. */
+/** Options that tell the reader how to interpret a history file, covering what the file itself does not say. */
 export interface FileMeaning {
   readonly renaming?: Renaming;
   /** Whether the beginning of the history may be missing. */
@@ -46,11 +46,14 @@ export function readHistory(path: string, format: HistoryFormat | 'auto' = 'auto
 }
 
 /**
- * Opens a history and streams it to `take`, keeping only part of the file in memory at a time. If the operations turn out not to be in time order,
- * the first result is discarded. The whole file is then reread, and `take` is called again with the sorted operations.
+ * Opens a history and streams it to `take`, keeping only part of the file in memory at a time.
  *
- * Once the file has been read, `warn` is called for each irregularity. Throws a UsageError, possibly from within `take`: `no-history` if the file
- * cannot be read, or `bad-history` if it is not a valid history. If `take` throws a RefusedOperation, the line number is added to the error.
+ * `take` may be called twice. If the file turns out not to be in time order, the first call's result is discarded. The whole file is then reread and
+ * sorted for the second call.
+ *
+ * Once the file has been read, `warn` is called with each warning about its contents. Throws a UsageError, possibly while `take` is iterating:
+ * `no-history` if the file cannot be read, or `bad-history` if it is not a valid history. If `take` throws a RefusedOperation, the line number is
+ * added to the error.
  */
 export function takeHistory<T>(
   path: string,

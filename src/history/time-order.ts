@@ -28,9 +28,12 @@ export class OrderProblem extends Error {
  * Sorts operations by time and matches completions with invocations. Line order is unreliable, because many programs log both the invocation and the
  * completion when a call returns.
  *
- * Clocks are coarse, so events with equal timestamps have no known order. If calls from different processes meet at one timestamp, they count as
- * overlapping: invocations sort before completions. Calls from the same process stay in order, even within a timestamp. A flat event list can
- * preserve that order for only one process per timestamp, so the other processes' calls are moved to new processes with names such as `3#2`.
+ * Clocks are coarse, so events with equal timestamps have no known order. Invocations then sort before completions, which makes calls from different
+ * processes overlap.
+ *
+ * There is one exception. If a process completes one call and starts the next at the same timestamp, those two calls stay in order. Only one process
+ * per timestamp can be treated this way, because doing it for two would also impose an order between their calls. For any other such process, the two
+ * calls overlap, and the second is moved to a new process with a name such as `3#2`.
  *
  * `clockErrorNs` is the maximum clock skew between machines. Throws an OrderProblem if the operations cannot be ordered.
  */
@@ -52,7 +55,10 @@ interface Event {
   invocation: Event | null;
   /** The event's sequence number within its process. Null if the process has overlapping calls. */
   turn: number | null;
-  /** Distinguishes overlapping calls from the same process. Each call gets the lowest free lane, starting at 0. */
+  /**
+   * Numbers a process's concurrent calls. Each invocation gets the lowest number, starting at 0, that none of the process's pending calls has. Calls
+   * in lane 0 keep their process, and the others move to a new process per lane.
+   */
   lane: number;
 }
 
@@ -114,7 +120,10 @@ function byProcess(events: readonly Event[]): Map<Operation['process'], Event[]>
   return groups;
 }
 
-/** Matches one process's completions with its invocations. If the process has no overlapping calls, also sets each event's `turn`. */
+/**
+ * Matches one process's completions with its invocations. If none of its calls overlap, also numbers its events in order and stores the numbers in
+ * `turn`.
+ */
 function putInTurn(events: readonly Event[]): void {
   const calls = events.filter(({ invocation }) => invocation !== null).map((end) => [end.invocation as Event, end]);
   const ofCalls = new Set(calls.flat());
@@ -131,8 +140,8 @@ function momentOf(call: readonly Event[], end: 0 | 1): number {
 }
 
 /**
- * Pairs up one process's separately logged invocations and completions, and returns the resulting calls. Within a timestamp, invocations and
- * completions are assumed to alternate.
+ * Pairs up one process's separately logged invocations and completions, and returns the resulting calls. A process makes one call at a time, so
+ * events with equal timestamps are taken in the order that alternates invocations and completions, regardless of their line order.
  */
 function matched(events: readonly Event[]): Event[][] {
   const calls: Event[][] = [];
@@ -180,7 +189,11 @@ function match(open: Event | null, end: Event): void {
   end.invocation = open;
 }
 
-/** Orders events that share a timestamp. Invocations go first and completions last, so that calls from different processes overlap. */
+/**
+ * Orders events that share a timestamp. Invocations go first and completions last, so that calls from different processes overlap. If a process
+ * completed one call and started the next at this timestamp, its events keep their order and go in the middle. At most one process is treated this
+ * way.
+ */
 function untied(events: Event[]): readonly Event[] {
   if (events.length === 1) return events;
   const kept = longestTurn(events);
@@ -205,8 +218,8 @@ function longestTurn(events: readonly Event[]): ReadonlySet<Event> {
 }
 
 /**
- * Shifts each invocation earlier by the clock error, so that one call follows another only if the gap between them exceeds the error. Events retain
- * their original positions, which are reliable within a single machine.
+ * Shifts each invocation earlier by the maximum clock skew. Call B then follows call A only if B started more than `errorNs` after A ended. Each
+ * event's original position is saved in `recorded`, because the original order is still valid for events from the same machine.
  */
 function withClockError(events: readonly Event[], errorNs: number): readonly Event[] {
   const clients = events.filter(isOfClient);

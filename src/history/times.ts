@@ -78,8 +78,9 @@ function isFraction(moment: Moment): boolean {
 }
 
 /**
- * The possible units for Unix timestamps. `from` and `to` correspond to the years 2017 and 2039 in each unit. Integers are never taken as seconds,
- * because integers in that range are more often nanoseconds since the start of a test.
+ * The possible units for Unix timestamps: seconds, milliseconds, microseconds and nanoseconds. A unit is chosen if it puts the timestamp between the
+ * years 2017 (`from`) and 2039 (`to`). Seconds are chosen only for fractional timestamps, because an integer such as 1,700,000,000 more often means
+ * 1.7 seconds into a test, in nanoseconds.
  */
 const epochUnits = [
   { from: 1.5e9, to: 2.2e9, nsPerUnit: 1e9, isWhole: false },

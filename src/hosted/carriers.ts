@@ -15,8 +15,8 @@ export function carrierOf(socket: object): HostedSocket | null {
 }
 
 /**
- * Adapts a socket created by Node itself, such as a TLS socket. `carrier` is the underlying simulated socket. The adapted socket reports the
- * carrier's addresses and times out in virtual time.
+ * Adapts one of Node's real socket objects, such as a TLS socket, that runs on top of the simulated socket `carrier`. The adapted socket reports the
+ * simulated socket's addresses and times out in virtual time.
  */
 export function carry(socket: Socket, carrier: HostedSocket | null, timers: HostedTimers): void {
   if (carrierOf(socket) !== null) return;

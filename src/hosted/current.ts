@@ -21,12 +21,15 @@ interface Entered {
 }
 
 /**
- * The currently running simulated process, or null while the harness is running. It stays the same for a whole turn of Node's event loop, so all
- * ticks and promise continuations in that turn belong to it.
+ * The simulated process whose code is running, or null while the harness is running. It stays set for a whole turn of Node's event loop, so the
+ * `process.nextTick` and promise callbacks that an event triggers are attributed to the same process.
  */
 let current: Entered | null = null;
 
-/** Makes a process current and runs one of its events. Returns a function that ends the process's event loop turn. */
+/**
+ * Runs an event handler as the given simulated process. The process remains current afterwards, so that its `process.nextTick` and promise callbacks
+ * are attributed to it too. The caller must call the returned function once those have run.
+ */
 export function enter(process: Entered, event: () => void): () => void {
   current = process;
   try {
@@ -56,8 +59,9 @@ function leave(): void {
 }
 
 /**
- * The key of the method that clears a simulated timer. Such a timer must never be passed to Node's own `clearImmediate`. Node would undercount its
- * pending `setImmediate` callbacks and stop running them.
+ * The key of the method that cancels a simulated timer. The patched `clearTimeout`, `clearInterval` and `clearImmediate` call this method instead of
+ * Node's originals. If Node's `clearImmediate` received a simulated timer, it would decrement its count of real pending immediates and eventually
+ * stop running them.
  */
 export const stopTimer = Symbol('stop');
 
@@ -67,8 +71,8 @@ let isTakenOver = false;
 const { setImmediate } = globalThis;
 
 /**
- * Patches the few Node functions that all programs on this thread share. Each patched function acts on behalf of the simulated program that calls it.
- * For the harness and all other code, the behaviour is unchanged.
+ * Patches the few Node functions that all simulated programs on this thread share, such as `Date.now` and `Math.random`. When a simulated program
+ * calls one, it uses that program's virtual clock, seeded randomness and so on. For the harness and all other code, the behaviour is unchanged.
  */
 export function takeOver(): void {
   if (isTakenOver) return;
@@ -92,8 +96,8 @@ function takeOverErrors(): void {
     if (guilty === null || (name !== 'uncaughtException' && name !== 'unhandledRejection')) {
       return Reflect.apply(emit, process, [name, ...values]);
     }
-    // Pause virtual time until Node has run the remaining `process.nextTick` callbacks. After an uncaught exception, Node defers them to a
-    // `setImmediate` callback.
+    // After an uncaught exception, Node postpones the remaining `process.nextTick` callbacks until a `setImmediate` callback. Pause virtual time
+    // until they have run, so that they still count as part of this event.
     const goOn = guilty.machine.eventLoop.hold();
     setImmediate(() => void setImmediate(goOn));
     guilty.uncaught(values[0], name, values[1]);
@@ -103,8 +107,8 @@ function takeOverErrors(): void {
 }
 
 /**
- * Makes Node's real global functions act on behalf of the simulated program that calls them. Programs have their own globals (see
- * program-modules.ts), but some code reaches the real ones, for example via `new Function('return this')()`.
+ * Patches Node's real globals, such as `setTimeout`, to forward a simulated program's calls to that program's simulated versions. Programs normally
+ * see only their own globals (see program-modules.ts), but some code reaches the real ones, for example via `new Function('return this')()`.
  */
 function takeOverGlobals(): void {
   const { setTimeout, setInterval, fetch } = globalThis;
@@ -164,7 +168,8 @@ function takeOverBlobs(): void {
   replace('arrayBuffer', function () {
     return wholeOf(this);
   });
-  // Reimplement these methods rather than wrapping them. In some Node versions they call `arrayBuffer`, which would deadlock.
+  // Reimplement `text` and `bytes` rather than wrapping Node's versions. In some Node versions they call the patched `arrayBuffer`. That inner read
+  // would be queued behind the outer one that is waiting for it, causing a deadlock.
   replace('text', async function () {
     return new TextDecoder().decode(await wholeOf(this));
   });
@@ -186,7 +191,10 @@ function takeOverBlobs(): void {
   });
 }
 
-/** Makes a global that a program has set through `globalThis` accessible by its bare name. Each program sees its own value. */
+/**
+ * Makes the bare identifier `name` work after a simulated program sets `globalThis[name]`. A program's `globalThis` is its own object, but bare
+ * identifiers are looked up on the real one. This adds an accessor there that forwards to the running program's value.
+ */
 export function shareGlobal(name: string): void {
   if (name in globalThis) return;
   Object.defineProperty(globalThis, name, {

@@ -17,7 +17,10 @@ export interface LookupOptions {
 
 export type Lookup = (name: string, options: LookupOptions, done: Done) => void;
 
-/** The `node:dns` functions for record types that no simulated host has, each mapped to the query name used in error messages. */
+/**
+ * The `node:dns` functions that always fail with `ENODATA`, because simulated hosts have only A records. Each maps to the query name that Node shows
+ * in the error message.
+ */
 const otherRecords = {
   resolve6: 'queryAaaa',
   resolveCaa: 'queryCaa',

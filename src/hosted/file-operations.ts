@@ -35,7 +35,7 @@ function* ask<Name extends keyof FileCalls>(
     if (!(error instanceof ChaosError)) throw error;
     // The simulated disk uses the code `bad-path` for a path that cannot exist, such as an empty one. Node reports `ENOENT` in that case.
     const shown = fileError(error.code === 'bad-path' ? 'ENOENT' : error.code, call, path, dest);
-    // If the program does not catch this error, `cause` tells the harness that a disk fault crashed the program.
+    // Attach the simulated disk's error as `cause`. If the program crashes on this error, the harness can then attribute the crash to a disk fault.
     if (error.code === 'EIO' || error.code === 'ENOSPC')
       Object.defineProperty(shown, 'cause', { value: error, configurable: true });
     throw shown;
@@ -121,8 +121,7 @@ export function fileOperations(folder: () => string, random: Random) {
     size?: number | string,
     at?: Position,
   ): FileSteps<number> {
-    // The remaining arguments depend on the data type. A string is followed by a position and an encoding. A buffer is followed by the range to write
-    // and a position.
+    // Node has two signatures: `write(fd, string, position, encoding)` and `write(fd, buffer, offset, length, position)`.
     const isText = typeof data === 'string';
     const bytes = isText ? Buffer.from(data, encodingOf(size as string)) : bytesOf(data);
     const { offset, length, position } = isText
@@ -466,7 +465,10 @@ function lengthOf(length: number | null): number {
   );
 }
 
-/** Converts a file position to a number. Returns null for invalid positions, because Node ignores them. */
+/**
+ * Converts a file position to a number. Returns null, meaning the current position, if the argument is not a non-negative integer. Node treats such
+ * arguments the same way.
+ */
 function placeOf(position: Position): number | null {
   const isPlace = typeof position === 'bigint' || Number.isInteger(position);
   return isPlace && Number(position) >= 0 ? Number(position) : null;

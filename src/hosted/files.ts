@@ -10,7 +10,7 @@ import { refuseOthers } from './not-simulated.ts';
 import { provideProgramFiles } from './program-image.ts';
 import { type ModuleExports, replacedModule, setOwn } from './replaced-module.ts';
 
-/** How long printing takes, in milliseconds of virtual time. */
+/** How long an asynchronous system call on stdin, stdout or stderr takes, in milliseconds of virtual time. */
 const printMs = 0.02;
 
 /** The `node:fs` classes and functions that perform no I/O. */
@@ -135,8 +135,8 @@ function runnersOf(hosted: HostedProcess): Runners {
     now: (begin) => {
       if (hosted.isDead) throw new ProcessEnded('the program has ended');
       const steps = begin();
-      // A synchronous system call must not change the event loop phase. The call advances virtual time, which resets the phase, so save it here and
-      // restore it below.
+      // Save the simulated event loop phase, and restore it below. Disk calls advance virtual time, which resets the phase to `sockets`. In real
+      // Node, a synchronous call returns in the phase in which it started.
       const { phase } = hosted;
       const call = ({ name, given }: AskedCall): unknown =>
         isStandardStream(given[0])

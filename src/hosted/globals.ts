@@ -35,7 +35,7 @@ export const globalNames = [
 
 type GlobalName = (typeof globalNames)[number];
 
-/** The globals that come with `fetch`. */
+/** The global classes that come from undici, the package that implements `fetch`. */
 const webNames = ['Headers', 'Request', 'Response', 'FormData', 'WebSocket', 'EventSource'] as const;
 
 export type HostedGlobals = { readonly [name in GlobalName]?: unknown } & {
@@ -102,9 +102,10 @@ export function hostedGlobals(hosted: HostedProcess, { process, timers, crypto, 
 
 type Constructor = new (...values: readonly unknown[]) => object;
 
-/** A stand-in that loads a class on first use. Most programs never use the class. */
+/** Returns a proxy for a class that calls `load` only when the class is used. This saves loading it for the many programs that never use it. */
 function loadedLater(load: () => Constructor): Constructor {
-  // The proxy target is a plain function, because a proxy for a class cannot return a different `prototype`.
+  // The proxy must return the loaded class's `prototype`. A proxy cannot override a read-only property of its target, and a class's `prototype` is
+  // read-only, so the target is a plain function.
   function placeholder(): void {}
   const later: Constructor = new Proxy(placeholder as unknown as Constructor, {
     construct: (_, given, called) => Reflect.construct(load(), given, called === later ? load() : called),

@@ -3,13 +3,13 @@ import type { ClusterPlan, PlannedNode } from '../system/definition.ts';
 /** Wildcard addresses, which make a server listen on all of its machine's addresses. */
 const unspecified = ['0.0.0.0', '::'];
 
-/** The node running on a simulated machine, plus every node's current host. */
+/** The name of the node on this machine, and the cluster plan, which says which host each node is currently on. */
 interface Place {
   readonly node: string;
   readonly cluster: Pick<ClusterPlan, 'nodes' | 'dependencies'>;
 }
 
-/** Simulated hosts that do not start out as nodes, each mapped to the last octet of its IP address. */
+/** The simulated hosts that initially run no node: the clients' host and the spare hosts. Each maps to the last octet of its IP address. */
 const otherHosts: Readonly<Record<string, number>> = { clients: 250, 'spare-1': 251, 'spare-2': 252 };
 
 /**

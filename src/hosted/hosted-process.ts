@@ -17,9 +17,11 @@ const phases = ['timers', 'sockets', 'immediates', 'closing'] as const;
 type Phase = (typeof phases)[number];
 
 /**
- * How long one event loop turn takes, in milliseconds of virtual time. It must be nonzero, or virtual time would stall while a program polls with
- * `setImmediate`. It is slightly longer than a loopback connect, so the connection opens in the next `sockets` phase, as it would on a real machine.
- * It is shorter than the time data takes to travel between sockets.
+ * How long one event loop turn takes, in milliseconds of virtual time. The value must be:
+ *
+ * - Above zero, or virtual time would stall while a program polls with `setImmediate`.
+ * - Slightly above the time to connect over loopback, so that such a connection is open by the next turn, as on a real machine.
+ * - Below the time that data takes to travel between sockets.
  */
 const turnMs = 0.0105;
 const phaseMs = 0.001;
@@ -51,7 +53,10 @@ export interface ProgramMachine {
   readonly exit: (error: Error) => void;
 }
 
-/** The process of an unmodified Node.js program on a simulated machine. It is shared by the simulated versions of Node's built-in modules. */
+/**
+ * The state of one simulated process, which runs an unmodified Node.js program. The program's simulated versions of `node:fs`, `node:net` and other
+ * built-in modules all share this object.
+ */
 export class HostedProcess {
   readonly name: string;
   readonly machine: ProgramMachine;
@@ -83,7 +88,10 @@ export class HostedProcess {
   /** Whether the process has nothing left to wait for and has emitted `beforeExit`. */
   #isFinishing = false;
   #unfinishedLine = '';
-  /** The event loop phase at virtual time `#phaseNs`. At all other times, the phase is `sockets`. */
+  /**
+   * The most recently set event loop phase. It is valid only at the virtual time when it was set, `#phaseNs`. Once time advances, the phase defaults
+   * to `sockets`.
+   */
   #phase: Phase = 'sockets';
   #phaseNs = -1;
   #hasLateWork = false;
@@ -104,7 +112,7 @@ export class HostedProcess {
     });
   }
 
-  /** Calls `action` in one of this process's events after a delay. Keeps the process alive until then. */
+  /** Schedules `action` to run in this process after `delayMs` of virtual time. Keeps the process alive until then. */
   later(delayMs: number, action: () => void): void {
     const event = {};
     this.waitFor(event);
@@ -123,7 +131,10 @@ export class HostedProcess {
     this.#awaited.delete(thing);
   }
 
-  /** Called after each of the process's events, once the event's ticks and promise continuations have all run. */
+  /**
+   * Exits the process if it has nothing left to wait for, emitting `beforeExit` first as Node does. Called after each event, once its
+   * `process.nextTick` and promise callbacks have all run.
+   */
   endTurn(): void {
     if (!this.#endsWhenIdle || this.isDead) return;
     const isIdle = this.#awaited.size === 0;
@@ -153,7 +164,7 @@ export class HostedProcess {
     });
   }
 
-  /** Calls `action` in a separate event, before the next socket events. */
+  /** Calls `action` almost immediately, as a separate event in the current event loop phase. It runs before the next turn's socket events. */
   soon(action: () => void): void {
     const { phase } = this;
     this.later(phaseMs, () => {
@@ -193,8 +204,8 @@ export class HostedProcess {
   }
 
   /**
-   * From now on, pauses virtual time for three turns of Node's event loop after each event. Programs that use TLS or HTTP/2 need this, because Node
-   * may take three turns to finish handling one event.
+   * Makes the simulator wait three turns of the real event loop after each of this process's events before advancing virtual time. Call this when the
+   * program starts using TLS or HTTP/2, because Node's code for those may take three turns to finish handling one event.
    */
   expectLateWork(): void {
     if (this.#hasLateWork) return;
@@ -247,7 +258,8 @@ export class HostedProcess {
 
   /** Handles a warning emitted by Node or by the program. */
   warn(warning: NodeJS.ErrnoException): void {
-    // Drop deprecation and experimental warnings. Node prints them only once per real process, and one real process may run many simulated ones.
+    // Drop deprecation and experimental warnings. Node prints each only once per real process, so only the first simulated process to trigger one
+    // would see it.
     if (/^(Deprecation|Experimental)Warning$/.test(warning.name)) return;
     this.print(`${warning.code === undefined ? '' : `[${warning.code}] `}${warning.name}: ${warning.message}\n`);
     this.emit('warning', warning);
@@ -276,8 +288,9 @@ export class HostedProcess {
   }
 
   /**
-   * Called when the program uses a function that is not simulated. Many packages probe such functions at load time to detect their environment, and
-   * ignore the error. Once the program is serving clients, the error would look like a bug in the program, so the process is terminated instead.
+   * Handles a call to a function that is not simulated. During startup, the error is only printed, because many packages probe such functions to
+   * detect their environment and catch the error. Once the program is serving clients, the process is terminated. Otherwise the resulting failures
+   * would look like a bug in the program.
    */
   refused(error: Error): void {
     this.print(`${error.message}\n`);

@@ -128,8 +128,8 @@ export function requestServer(
 }
 
 /**
- * An incoming request. As in Node, its parts are delivered in separate ticks even if they arrived together. A program that uses `AsyncLocalStorage`
- * therefore loses its store before `end`, just as it would outside the simulation.
+ * An incoming request that delivers body chunks and the end of the body in separate `process.nextTick` callbacks, even if they arrived together. This
+ * reproduces a quirk of real Node, where a program's `AsyncLocalStorage` store is no longer available in the request's `end` listener.
  */
 class ReceivedRequest extends http.IncomingMessage {
   #isFirst = true;
@@ -184,8 +184,8 @@ export function withHttpClients(
 }
 
 /**
- * A subclass of Node's `ServerResponse` that uses virtual time for the `Date` header. It can be called without `new`, because some frameworks call it
- * on their own objects.
+ * A subclass of Node's `ServerResponse` that uses virtual time for the `Date` header. It can be called without `new`, because some frameworks inherit
+ * from it with `ServerResponse.call(this)`.
  */
 function responseWithDate(wallMs: () => number): object {
   const writeHead = http.ServerResponse.prototype.writeHead as (...given: readonly unknown[]) => unknown;

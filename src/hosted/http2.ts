@@ -59,7 +59,7 @@ export function hostedHttp2(hosted: HostedProcess, parts: Parts): ModuleExports 
   };
 
   const adoptSession = (session: Http2Session, carrier: HostedSocket | null): void => {
-    // An HTTP/2 session's `socket` property is only a proxy, but calling `setMaxListeners` on it returns the underlying socket.
+    // `session.socket` is only a proxy. To get the actual socket, make a no-op call to `setMaxListeners`, which returns the socket that it ran on.
     carry(session.socket.setMaxListeners(session.socket.getMaxListeners()), carrier, timers);
     useIdleTimer(session, carrier, timers);
     inVirtualTime(session, 'ping');
@@ -109,8 +109,8 @@ export function hostedHttp2(hosted: HostedProcess, parts: Parts): ModuleExports 
 
       constructor(...given: readonly unknown[]) {
         const options = optionsIn<{ readonly unknownProtocolTimeout: number }>(given);
-        // Older Node versions read the response class from `Http1ServerResponse`, and newer ones from `http1Options`. The very long
-        // `unknownProtocolTimeout` disables Node's own timeout, which uses real time.
+        // Pass the response class under both option names: older Node versions read `Http1ServerResponse`, and newer ones read `http1Options`. Also
+        // set `unknownProtocolTimeout` so high that Node's real-time timer never fires. `emit` below applies that timeout in virtual time instead.
         const own = { Http1ServerResponse: ServerResponse, http1Options: { ServerResponse } };
         super({ ...own, ...options, unknownProtocolTimeout: longestDelayMs }, listenerIn(given));
         this.#unknownProtocolMs = options.unknownProtocolTimeout ?? unknownProtocolMs;
@@ -187,8 +187,8 @@ function connectLater(session: ClientHttp2Session, carrier: HostedSocket): void 
 }
 
 /**
- * Makes an HTTP/2 stream emit `response` before `data`, even if the headers and data arrived together. In Node, `process.nextTick` callbacks run
- * between the two events.
+ * Holds back an HTTP/2 stream's `data` events until it has emitted `response`. On a real socket, Node runs `process.nextTick` callbacks between the
+ * headers and the data, which puts `response` first. On a simulated socket, `data` could come first if both arrive together.
  */
 function giveResponseFirst(stream: ClientHttp2Stream): void {
   const { emit } = stream;

@@ -126,8 +126,8 @@ export class HostedServer extends adoptingClass(EventEmitter) {
     const reach = path || isLoopback(address) ? 'local' : 'everywhere';
     const accept = (kernel: KernelSocket): void => {
       const { allowHalfOpen, highWaterMark } = this.#options;
-      // Create the socket outside the async context of `listen`. As in Node, `AsyncLocalStorage` sees that context in the `connection` event but not
-      // in the socket's later events.
+      // Reproduce Node's `AsyncLocalStorage` behaviour. A store that was active when `listen` was called is visible in the `connection` listener, but
+      // not in the socket's later events. So create the socket outside that context, and emit `connection` inside it.
       const socket = hosted.scope.runInAsyncScope(() => this.#host.newSocket({ allowHalfOpen, highWaterMark }));
       this.#scope.runInAsyncScope(() => this.#accept(kernel, socket));
     };

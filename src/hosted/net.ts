@@ -15,8 +15,8 @@ export interface HostedNet {
   connect(...given: readonly unknown[]): HostedSocket;
   createServer(...given: readonly unknown[]): HostedServer;
   /**
-   * Returns the socket that most recently received data or was accepted. While Node's TLS or HTTP/2 code is handling such an event, this is the
-   * socket it is operating on.
+   * Returns the simulated socket that most recently received data or was accepted. When Node's TLS or HTTP/2 code emits a new connection or session,
+   * this identifies the simulated socket underneath it.
    */
   active(): HostedSocket | null;
 }

@@ -26,8 +26,8 @@ function callerOf(stack = ''): string {
 }
 
 /**
- * Wraps a built-in Node module so that its functions and classes throw when called. Packages can still load the module and read its constants, which
- * many do just to detect their environment. The functions in `allowed` are harmless and work normally.
+ * Wraps a built-in Node module so that its functions and classes throw when called, except for those named in `allowed`. Loading the module and
+ * reading its constants still work, because many packages do that just to detect their environment.
  */
 export function refusedModule(name: string, module: object, allowed: readonly string[] = []): object {
   return new Proxy(module, {

@@ -3,7 +3,7 @@ import { columnsOf, fieldsOf, letterOf, type PostgresMessage, splitMessages, tex
 /** The maximum length of a statement or response in a trace, in characters. */
 const longestText = 200;
 
-/** The protocol version in a session's startup message. Higher values in that field request encryption or cancellation. */
+/** The major protocol version in a client's startup message. Encryption and cancel requests put a larger, special number in the same field. */
 const protocolVersion = 3;
 
 /** Reads one direction of a PostgreSQL connection and summarizes each request or response. */
@@ -41,7 +41,10 @@ export class PostgresTraffic {
     }
   }
 
-  /** Skips one step of the handshake that precedes the typed messages. Returns false if more bytes are needed. */
+  /**
+   * Skips the next piece of the connection handshake, such as an encryption request or the startup message. These precede the regular messages, which
+   * have a type byte and a length. Returns false if more bytes are needed.
+   */
   #start(): boolean {
     const bytes = this.#bytes;
     if (bytes.length === 0) return false;
@@ -93,7 +96,10 @@ export class PostgresTraffic {
   }
 }
 
-/** Whether `code` can begin a client's first message: a protocol version or an encryption request. */
+/**
+ * Whether `code`, the integer after the length in a connection's first message, identifies a PostgreSQL client. It must be a protocol version or an
+ * encryption request.
+ */
 function isGreeting(code: number): boolean {
   return code >> 16 === protocolVersion || code === 80_877_103 || code === 80_877_104;
 }

@@ -5,7 +5,7 @@ import { type HostedProcess, ProcessEnded } from './hosted-process.ts';
 
 /** A program's startup parameters. */
 export interface ProgramStart {
-  /** The node's start count, beginning at 1. */
+  /** How many times the node has been started, including this time. */
   readonly start: number;
   readonly environment: Readonly<Record<string, string>>;
   readonly arguments: readonly string[];

@@ -5,8 +5,9 @@ import type { DiskImage, FileSystem } from '../base/file-system.ts';
 const emptyDirectory: DiskImage = { kind: 'directory', list: () => [] };
 
 /**
- * Populates a machine's disk for a program's first start, with the program's package folder, its packages and a few empty directories. Nothing else
- * exists, so the program behaves the same on every host. Changes never reach the real disk.
+ * Populates a simulated disk for a program's first start. The disk gets the program's package folder, the `node_modules` folders that it can import
+ * from and a few empty directories. No other files from the real machine are visible, so the program behaves the same wherever the simulation runs.
+ * Changes never reach the real disk.
  */
 export function provideProgramFiles(files: FileSystem, folder: string, home: string): void {
   files.provide(folder, imageOf(folder));

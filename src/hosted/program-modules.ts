@@ -121,8 +121,8 @@ export class ProgramModules {
   }
 
   /**
-   * Whether an import is circular, meaning that `file` is already waiting for `importer`. In that case, the importer gets whatever `file` has
-   * exported so far.
+   * Whether an import is circular, meaning that `file` is already waiting, directly or indirectly, for `importer` to load. Waiting for `file` would
+   * then deadlock, so the importer gets whatever `file` has exported so far.
    */
   #isCircle(file: string, importer: string): boolean {
     let waiting: string | null = file;

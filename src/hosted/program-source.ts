@@ -13,12 +13,14 @@ const moduleParameters = [
 
 /** One of a program's source files. */
 export interface ProgramSource {
-  /** Whether the file's exports are themselves the namespace that `import` returns. If not, they become the default export of a new namespace. */
+  /**
+   * Whether `import` returns the file's exports object as is, as it does for ES modules and TypeScript files. For a CommonJS file, the exports object
+   * is wrapped and becomes the `default` export.
+   */
   readonly hasNamespace: boolean;
   /**
-   * Whether default imports in this file follow the TypeScript compiler's interop rules. This matters only when importing a CommonJS module that was
-   * compiled from an ES module. Under those rules, the default import is the module's `default` export. In Node's ES modules, it is the whole exports
-   * object.
+   * Decides what `import x from 'm'` means in this file when `m` is a CommonJS module compiled from an ES module. If true, `x` is `exports.default`,
+   * as in code compiled by TypeScript. If false, `x` is the whole `exports` object, as in Node's native ES modules.
    */
   readonly importsLikeCompilers: boolean;
   /** Whether the module may load asynchronously, for example to await its imports. */
@@ -27,8 +29,8 @@ export interface ProgramSource {
 }
 
 /**
- * A file's compiled code. It accepts the values of the globals and returns a second function, which accepts the values for `moduleParameters` and
- * runs the module.
+ * A file's compiled code, called as `code(...globals)(exports, require, module, ...)`. The first call binds the program's simulated globals, and the
+ * second runs the module.
  */
 type ProgramCode = (...globals: readonly unknown[]) => (...values: readonly unknown[]) => unknown;
 
@@ -56,18 +58,21 @@ export function programCode(file: string, kind: CodeKind): ProgramCode {
 const usesModuleSyntax = /^\s*(import|export)(\s+\w|\s*[{*'"])/m;
 
 /**
- * Matches `import()` calls in CommonJS code. These calls are rewritten because they would load modules outside the simulation. A match inside a
- * comment is harmless.
+ * Matches `import()` calls, which are rewritten because Node would load their modules outside the simulation. The pattern also matches inside
+ * comments, where rewriting does no harm.
  */
 const dynamicImport = /(?<![.\w$])import\s*\(/g;
 
 /**
- * Matches the text that precedes an `import()` call in code generated with `eval` or `new Function`, as in
+ * Matches text that ends inside the arguments of `eval(` or `Function(`. Applied to the text before an `import(`, it detects cases such as
  * `new Function('name', 'return import(name)')`.
  */
 const beforeCodeInText = /\b(Function|eval)\s*\([^()]*$/;
 
-/** Rewrites `import()` calls in code generated with `eval` or `new Function`. These are the only `import()` calls that remain after transpilation. */
+/**
+ * Rewrites the `import()` calls in strings passed to `eval` or `new Function`, so that they use the simulation's module loader. The transpiler has
+ * already rewritten all other `import()` calls, but it does not look inside strings.
+ */
 function withImportsInText(code: string): string {
   return code.replace(dynamicImport, (call, at: number) =>
     beforeCodeInText.test(code.slice(Math.max(0, at - 200), at)) ? 'jitiImport(' : call,

@@ -19,9 +19,12 @@ export interface ProgramOptions {
   readonly file: string;
   readonly environment: Readonly<Record<string, string>>;
   readonly arguments: readonly string[];
-  /** The node's start count, beginning at 1. */
+  /** How many times the node has been started, including this time. */
   readonly start: number;
-  /** Whether the process exits when it has nothing left to wait for. False if the harness calls into the module. */
+  /**
+   * Whether the process exits when it has nothing left to wait for. False for a module that must stay loaded so that the harness can call its
+   * functions.
+   */
   readonly endsWhenIdle?: boolean;
   /** Modules that the harness provides to the program, keyed by import specifier. */
   readonly given?: ReadonlyMap<string, unknown>;
@@ -56,7 +59,8 @@ export class Program {
       reached: machine.reached ?? null,
       ...(given === undefined ? {} : { given }),
     });
-    // Also expose `jitiImport`, the replacement for `import()`, as a global. Code generated with `new Function` and the like can access only globals.
+    // `import()` calls are rewritten to `jitiImport()`, which modules receive as a local variable. Define it as a global too, because code created
+    // with `new Function` cannot see local variables.
     shareGlobal('jitiImport');
     Object.defineProperty(globals, 'jitiImport', { value: (id: string) => modules.import(id, file) });
     this.process = hosted;

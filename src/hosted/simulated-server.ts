@@ -52,8 +52,8 @@ export function simulatedServer<Made extends Server>(
       if (inner?.listening !== true) return super.close(done) ?? this;
       if (done !== undefined) this.once('close', done);
       this.#isClosing = true;
-      // Call Node's `close` to shut down idle connections. The `close` event that it emits on the next tick is ignored, because other connections may
-      // still be open.
+      // Call Node's `close` only to shut down idle connections. It also emits `close` on the next tick, while other connections may still be open, so
+      // `emit` below suppresses that event.
       super.close();
       inner.close(() => {
         this.#isClosing = false;
@@ -63,7 +63,8 @@ export function simulatedServer<Made extends Server>(
     }
 
     override emit(name: string | symbol, ...values: readonly unknown[]): boolean {
-      // Ignore the `close` event from Node's own server. That server never listened, so it does not wait for the connections to close.
+      // Suppress the premature `close` event from Node's base class. The inner simulated server does the listening, so the base class knows of no
+      // connections to wait for. `close` is emitted again once the inner server has closed.
       if (name === 'close' && this.#isClosing) return false;
       return Reflect.apply(super.emit, this, [name, ...values]);
     }

@@ -24,7 +24,10 @@ export interface SystemModule {
 
 /**
  * Prepares a system for simulation. Its nodes run on simulated machines, and the functions in its definition, such as its clients, run in virtual
- * time. Each machine loads its own copy of the system's module. If `module` is null, the functions in `definition` are called directly.
+ * time.
+ *
+ * `module` is the file that exports the definition. Each machine loads its own copy of that file and calls the functions in the copy. If `module` is
+ * null, all machines share the functions in `definition`.
  */
 export function simulatedSystem(definition: SystemDefinition, module: SystemModule | null): SystemDefinition {
   const simulated = (node: string | null): NonNullable<SystemDefinition['simulate']> => {
@@ -71,8 +74,8 @@ async function startFunction(
   module: SystemModule | null,
   machine: SimulatedMachine,
 ): Promise<void> {
-  // Do not trace network messages if the system defines a trace observer. Such an observer understands only what `simulate` itself writes to the
-  // trace.
+  // If the system interprets its own traces (`observer.traces`), do not add socket traffic to the trace. The system's trace reader understands only
+  // the records that its `simulate` function writes.
   const ofProgram =
     definition.observer?.traces === undefined ? machine : Object.create(machine, { trace: { value: null } });
   const { program, own } = await loadedOn(ofProgram, definition, module);
@@ -103,8 +106,8 @@ async function startClients(
 }
 
 /**
- * Calls a function inside a simulated process and resolves to its result. The harness resumes in a separate event, because it may use real time and
- * real timers.
+ * Calls a function inside a simulated process and resolves to its result. The promise settles in a separate event, outside that process. Otherwise
+ * the awaiting harness code would be treated as part of the process, and would get virtual time and timers where it expects real ones.
  */
 type Enter = <Value>(call: () => Value | Promise<Value>) => Promise<Value>;
 

@@ -25,7 +25,8 @@ export interface HostedTimers {
 /** The object returned by `setTimeout`. The underscore-prefixed fields mirror those of Node's `Timeout`, because other code reads them. */
 class Timeout {
   readonly _idleTimeout: number;
-  // This field must not be named `_onTimeout`, because Node's own `clearTimeout` would then treat the object as a real timer.
+  // The timer's callback. Node calls this field `_onTimeout`, but that name must be avoided here. Node's own `clearTimeout` treats any object with
+  // that field as a real timer.
   readonly #action: Action;
   _destroyed = false;
   readonly #process: HostedProcess;

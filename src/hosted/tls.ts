@@ -22,7 +22,8 @@ export interface HostedTls {
   readonly module: ModuleExports;
   connect(...given: readonly unknown[]): TLSSocket;
   /**
-   * Creates a TLS socket on top of a simulated socket. The `connect` callback must pass the options it receives to Node's real TLS connect function.
+   * Creates a TLS socket on top of a simulated socket. This method adds the simulated socket to `options` and passes the result to `connect`, which
+   * must call Node's real TLS implementation with those options.
    */
   connectBy(options: ConnectionOptions, connect: Connect): TLSSocket;
   /** Creates a subclass of one of Node's TLS server classes. The subclass listens on the simulated network. */
@@ -55,7 +56,8 @@ export function hostedTls(
     const socket = connect({ ...options, socket: carrier });
     adopt(socket, carrier);
     if (typeof timeout === 'number') socket.setTimeout(timeout);
-    // As in Node, a TLS socket's `connecting` field is true until the connection is established.
+    // Node does not track the connection progress of a simulated socket, so do it here. `connecting` stays true until the underlying socket has
+    // connected.
     Object.assign(socket, { connecting: true });
     carrier.on('lookup', (...found) => socket.emit('lookup', ...found));
     carrier.once('connect', () => {
@@ -102,8 +104,8 @@ export function hostedTls(
       }
 
       /**
-       * Cancels the handshake timeout. The client sends the final handshake message, and the current event is that message's arrival, so
-       * `net.active()` is the connection's underlying simulated socket.
+       * Cancels the handshake timeout and links the new TLS socket to its underlying simulated socket. A handshake completes when the client's final
+       * message arrives. The underlying socket is therefore the one that most recently received data, which `net.active()` returns.
        */
       #finishHandshake(socket: TLSSocket): void {
         const carrier = net.active();
@@ -158,7 +160,10 @@ export function hostedHttps(
   const Server = requestServer(Simulated, 'secureConnection', { hosted, ...parts });
 
   class Agent extends adoptingClass(https.Agent) {
-    /** Creates the socket for a request. Also calls Node's implementation, which caches TLS sessions. */
+    /**
+     * Creates a request's TLS socket on the simulated network. Delegates to Node's `createConnection` so that the agent's TLS session cache still
+     * works.
+     */
     override createConnection(options: ConnectionOptions): Socket {
       return connectBy(options, (complete) => super.createConnection(complete as never) as TLSSocket);
     }

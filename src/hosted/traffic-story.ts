@@ -28,7 +28,10 @@ class TrafficStory implements TraceStory {
   readonly #tell: (step: StoryStep) => void;
   /** In-flight messages, keyed by the connection's two endpoints. */
   readonly #sent = new Map<string, Sent[]>();
-  /** The connections whose latest request mentions one of `#keys`. Each is identified by its two endpoints. */
+  /**
+   * The connections whose latest request mentions a key involved in the anomaly. The response to such a request is relevant too, even if it does not
+   * repeat the key. Each connection is identified by its two endpoints.
+   */
   readonly #cited = new Set<string>();
 
   constructor({ anomaly, operations }: Focus, nodes: readonly string[], tell: (step: StoryStep) => void) {
@@ -36,7 +39,8 @@ class TrafficStory implements TraceStory {
     const keys = operations.flatMap(({ invocation: { key } }) =>
       key === undefined || key === null ? [] : [String(key)],
     );
-    // Prefer the element, which is more specific than the group it belongs to.
+    // If the anomaly is about one element of a collection, look for messages that mention that element. The operations' keys would match every
+    // message about the whole collection.
     this.#keys = typeof element === 'string' ? [element] : keys;
     this.#nodes = nodes;
     this.#tell = tell;
@@ -60,10 +64,13 @@ class TrafficStory implements TraceStory {
     for (const { timeNs, message } of [...this.#sent.values()].flat()) this.#told(message, null, timeNs);
   }
 
-  /** Adds a message to the anomaly's story in the report. `timeNs` is null if the message did not arrive before the anomaly. */
+  /**
+   * Adds a message to the report's timeline of events leading up to the anomaly. `timeNs` is the arrival time, or null if the message did not arrive
+   * before the anomaly.
+   */
   #told({ from, to, text }: TracedMessage, timeNs: number | null, sentNs: number): void {
     const [sender = '', receiver = ''] = [from, to].map((place) => place.replace(/:\d+$/, ''));
-    // Omit client messages, because the story already shows the clients' operations.
+    // Omit messages to and from clients, because the timeline already shows the clients' operations.
     if (!this.#nodes.includes(sender) || !this.#nodes.includes(receiver)) return;
     const isAnswer = /^(?:\d|OK|ERROR)\b/.test(text);
     const hasKey = this.#keys.some((key) => names(text, key));

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { createJiti, type Jiti } from 'jiti';
 import { replaceFile } from '../base/real/folder-files.ts';
 
-/** Translates TypeScript and ES modules to CommonJS. It is never used to run code. */
+/** A jiti instance, used to translate TypeScript and ES modules to CommonJS. The simulation's own module loader runs the result, not jiti. */
 export const translator: Jiti = createJiti(import.meta.url, { fsCache: false });
 
 interface Untranslated {
@@ -38,7 +38,7 @@ export function translatedCode(file: Untranslated, isWatched: boolean): string {
     try {
       replaceFile(path, [code]);
     } catch {
-      // The disk may be full. In that case, the next thread translates the file again.
+      // Ignore a failure to cache the result, for example on a full disk. The file is simply translated again next time.
     }
     return code;
   }

@@ -9,7 +9,7 @@ import { NotSimulated } from './not-simulated.ts';
 export class UnixSockets {
   readonly #hosted: HostedProcess;
   readonly #files: () => typeof fs;
-  /** Maps a socket file's inode to the port that its server actually listens on. */
+  /** Each Unix socket is simulated by a local TCP port. This maps a socket file's inode to that port. */
   readonly #ports = new Map<number, number>();
 
   constructor(hosted: HostedProcess, files: () => typeof fs) {
@@ -32,7 +32,7 @@ export class UnixSockets {
     return null;
   }
 
-  /** Returns the socket's port, or an error code. */
+  /** Returns the local TCP port that simulates the Unix socket at `path`, or an error code such as `ECONNREFUSED`. */
   find(path: string): number | string {
     try {
       return this.#ports.get(this.#files().statSync(path).ino) ?? 'ECONNREFUSED';

@@ -26,8 +26,8 @@ export function hostedZlib(hosted: HostedProcess): ModuleExports {
 }
 
 /**
- * Pauses virtual time while a compression stream's `_transform` method runs, so each call is a single simulation event. On corrupt data, the stream
- * closes and `_transform` never invokes its callback.
+ * Pauses virtual time while a compression stream processes each chunk on Node's thread pool. Time resumes when `_transform` invokes its callback, or
+ * when the stream closes. The second case is needed because corrupt data closes the stream without invoking the callback.
  */
 function inOneTurn(hosted: HostedProcess, stream: ZlibStream): ZlibStream {
   const transform = stream._transform;

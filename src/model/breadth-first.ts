@@ -27,7 +27,10 @@ export class LevelSearch<State, Action> {
     return { ...this.expander.counts, bytes: this.#visited.bytes + frontier };
   }
 
-  /** Advances to the next level. Returns false if there is none. `depth` is the maximum depth of any state found so far. */
+  /**
+   * Advances to the next level. `depth` is the maximum depth of any state found so far. Returns false if the search has already completed that depth,
+   * which means that no states are left.
+   */
   advance(depth = this.expander.counts.depth): boolean {
     this.#writer.flush();
     this.#reader = null;

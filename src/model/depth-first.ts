@@ -8,8 +8,10 @@ const statesPerCheck = 512;
 
 /**
  * Runs a depth-first search on the current thread. It uses little memory and reaches long paths early, but the paths it finds are not necessarily the
- * shortest. With a depth limit, it may miss states that are reachable by a shorter path. A search that stops early therefore cannot guarantee
- * completeness up to any depth.
+ * shortest.
+ *
+ * With a depth limit, it may miss states within the limit. A state first reached by a long path is not expanded again when a shorter path to it is
+ * found. A search cut off by any limit therefore cannot claim to have covered every state up to some depth.
  */
 export function searchDepthFirst<State, Action>(
   model: Model<State, Action>,

@@ -151,8 +151,8 @@ class Layout {
   }
 
   /**
-   * Draws the arrow for a delivered or lost message. Identical messages arrive in the order they were sent. If a message is delivered twice, both
-   * arrows start at the same point.
+   * Draws the arrow for a delivered or lost message. If several identical messages were sent, the arrow starts at the earliest one that has no arrow
+   * yet. If all have one, the network has duplicated the message, and the arrow starts at the latest send.
    */
   #arrive(message: NonNullable<DiagramStep['message']>, at: number, kind: 'delivered' | 'lost', label: string): void {
     const alike = this.#sent.filter(({ id, to }) => id === message.id && to === at);

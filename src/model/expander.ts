@@ -5,8 +5,8 @@ import type { Model, Property } from './model.ts';
 import type { VisitedSet } from './visited-set.ts';
 
 /**
- * The number of states that a search thread inserts between checks for a full visited set. A set that reports itself full still has room for this
- * many states from each of 256 threads.
+ * The number of states that a search thread inserts between checks for a full visited set. Checking this rarely is safe because the set reports
+ * itself full early, while it still has room for 256 threads to insert this many states each.
  */
 const insertionsPerCheck = 32;
 
@@ -22,7 +22,8 @@ export interface Counts {
 }
 
 /**
- * A state that decides a property: either an example of a `sometimes` property, or the last state of a counterexample to any other kind of property.
+ * A state that settles a property's result. For a `sometimes` property, it is a state in which the property holds. For an `always` or `eventually`
+ * property, it is the last state of a counterexample.
  */
 export interface DecidingState {
   readonly property: number;
@@ -34,12 +35,16 @@ export interface DecidingState {
 /**
  * Generates a state's successors, keeps the new ones, and checks the properties against them. Used by all searches.
  *
- * A state's key includes the `eventually` properties that have not yet held on the path to that state. This keeps a path on which such a property
- * never holds from being merged with one on which it did.
+ * The visited set is keyed by a state's fingerprint combined with the `eventually` properties that have not yet held on the path to it. A state is
+ * therefore expanded again if it is reached with different properties outstanding. Otherwise, a path that satisfied a property could hide a
+ * counterexample that passes through the same state.
  */
 export class Expander<State, Action> {
   readonly counts: Counts = { states: 0, unique: 0, depth: 0, outside: 0 };
-  /** Maps a property's index to the state that decides it. The state with the shortest path wins, and ties go to the lowest fingerprint. */
+  /**
+   * Maps a property's index to the final state of the best example or counterexample found for it. The shortest path wins, and ties go to the lowest
+   * fingerprint.
+   */
   readonly sightings = new Map<number, DecidingState>();
   readonly #model: Model<State, Action>;
   readonly #visited: VisitedSet;
@@ -47,7 +52,7 @@ export class Expander<State, Action> {
   readonly #deepest: number;
   readonly #key: Fingerprint = newFingerprint();
   readonly #bits: ReadonlyMap<number, number>;
-  /** The length of the shortest path that decides each property, indexed by property. */
+  /** The length of the shortest example or counterexample found so far for each property, indexed by property. */
   readonly #decidedAt: number[];
   /** The number of states inserted since the last check for a full visited set. */
   #insertions = 0;
@@ -160,8 +165,8 @@ type Parent = Omit<FrontierEntry, 'words'>;
 const beginning: Parent = { high: 0, low: 0, depth: 0, waiting: 0 };
 
 /**
- * Records a state that decides a property, unless a better one is already known. The shorter path wins and ties go to the lower fingerprint, so the
- * result does not depend on which thread finds a state first.
+ * Records the final state of an example or counterexample for a property, unless a better one is already known. The shorter path wins and ties go to
+ * the lower fingerprint, so the result does not depend on which thread finds a state first.
  */
 export function noteSighting(sightings: Map<number, DecidingState>, seen: DecidingState): void {
   const known = sightings.get(seen.property);

@@ -1,7 +1,10 @@
 import { assert } from '../base/assert.ts';
 import { mixBits } from '../base/mix-bits.ts';
 
-/** A 64-bit value stored as two 32-bit integers, high half first. Callers reuse the arrays. */
+/**
+ * A 64-bit state hash, stored as two 32-bit integers with the high half first. Functions write into an array supplied by the caller, so that arrays
+ * can be reused.
+ */
 export type Fingerprint = Int32Array;
 
 export function newFingerprint(): Fingerprint {

@@ -2,7 +2,12 @@ import { assert } from '../base/assert.ts';
 
 /**
  * A state that has been reached but not yet expanded. Entries are packed into shared memory blocks, each owned by one thread at a time. A packed
- * entry consists of its length in words, the two halves of its key, its depth and `eventually` bits, and the packed state.
+ * entry consists of these 32-bit words:
+ *
+ * - the length of the encoded state
+ * - `high` and `low`, the state's key in the visited set
+ * - `depth` and `waiting`, combined in one word
+ * - the encoded state
  */
 export interface FrontierEntry {
   words: readonly number[];

@@ -13,7 +13,10 @@ export interface Model<State, Action> {
   actions(state: State): readonly Action[];
   /** Returns the state after an action, or null if the action has no effect. Must not modify `state`. */
   next(state: State, action: Action): State | null;
-  /** Whether a state is within the model's boundary. The search ignores states outside it. */
+  /**
+   * Whether a state is within the model's boundary, a user-defined limit that keeps the state space finite. The search neither checks nor expands
+   * states outside it.
+   */
   withinBoundary(state: State): boolean;
   /**
    * Computes a state's fingerprint. Equal states have equal fingerprints, and any two distinct states collide with probability 2^-64. In a model with
@@ -64,8 +67,8 @@ export interface DiagramStep {
   /**
    * The message that this step delivers or drops, or null if there is none. Identical in-flight messages share an `id`.
    *
-   * `sentIn` is the index of the step that sent the message, and is set only if that step does not list the message in `sent`. It may be fractional:
-   * 1.5 means between steps 1 and 2.
+   * The message's arrow normally starts at the step whose `sent` list contains that `id`. If there is no such step, `sentIn` gives the index of the
+   * step at which the arrow starts. It may be fractional: 1.5 means between steps 1 and 2.
    */
   readonly message: { readonly id: number; readonly from: number; readonly sentIn?: number } | null;
   /** The messages that this step sends, in order. */

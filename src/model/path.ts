@@ -37,7 +37,7 @@ export function pathOfFingerprints<State, Action>(
   return replay(model, fingerprints, (state) => ({ key: textOfState(model, state), waiting: 0 }));
 }
 
-/** Returns the path by which a search first reached a state. `high` and `low` are the two halves of the state's key. */
+/** Returns the path by which a search first reached a state. `high` and `low` are the two halves of the state's 64-bit key in the visited set. */
 export function pathTo<State, Action>(
   model: Model<State, Action>,
   visited: VisitedSet,
@@ -79,8 +79,10 @@ export function keyText<State, Action>(model: Model<State, Action>, state: State
 }
 
 /**
- * Returns the path whose states have the given keys, or null if there is none. `keyOf` computes a state's key. Its `waitingBefore` argument is a
- * bitmask of the `eventually` properties that were still pending in the previous state, or null for an initial state.
+ * Reconstructs a path from the keys of its states, by trying each action until one leads to the next key. Returns null if there is no such path.
+ *
+ * `keyOf` computes a state's key. Its `waitingBefore` argument is a bitmask of the `eventually` properties that had not yet held as of the previous
+ * state, or null for an initial state.
  */
 function replay<State, Action>(
   model: Model<State, Action>,

@@ -50,7 +50,10 @@ export function plainOfWords(words: readonly number[]): unknown {
 const writer = new ByteWriter(1024);
 
 const tags = { null: 0, false: 1, true: 2, integer: 3, number: 4, string: 5, bytes: 6, array: 7, object: 8 } as const;
-/** The first tag that encodes a small integer inline, as `tag - firstSmall`. Lower tags identify types. */
+/**
+ * Each encoded value starts with a tag byte. Tags below this constant identify the value's type. A higher or equal tag is a complete value, the small
+ * integer `tag - firstSmall`.
+ */
 const firstSmall = 16;
 
 function write(value: unknown): void {

@@ -21,8 +21,8 @@ export interface SearchProgress extends Readonly<Counts> {
 }
 
 /**
- * The reason a search stopped before visiting every state. `found` means that it found a counterexample or decided every property. `too-large` means
- * that the model has more local states and messages than the store can hold.
+ * The reason a search stopped before visiting every state. `found` means that it found a counterexample, or that all properties are `sometimes`
+ * properties and each has an example. `too-large` means that the model's table of distinct actor states and messages is full.
  */
 export type Cut = 'depth' | 'time' | 'memory' | 'interrupt' | 'found' | 'walks' | 'too-large';
 
@@ -70,7 +70,10 @@ export function isTooLarge(thrown: unknown): boolean {
   return (thrown as { code?: unknown } | null)?.code === 'model-too-large';
 }
 
-/** Returns a finding for every property. `sightings` maps a property's index to the state that decides it. */
+/**
+ * Returns a finding for every property. `sightings` maps a property's index to the final state of its example or counterexample, from which the path
+ * is reconstructed.
+ */
 export function findingsFrom<State, Action>(
   model: Model<State, Action>,
   visited: VisitedSet,
@@ -82,7 +85,10 @@ export function findingsFrom<State, Action>(
   });
 }
 
-/** Whether a search can stop because it has found a counterexample or decided every property. */
+/**
+ * Whether a search can stop early. It can once it has a counterexample to any property. If all properties are `sometimes` properties, it can stop
+ * once each has an example.
+ */
 export function isDecided<State, Action>(
   model: Model<State, Action>,
   found: { has(property: number): boolean },

@@ -12,7 +12,9 @@ export const statesPerCheck = 1024;
 /** The default maximum length of a random walk, in states. */
 export const defaultWalkDepth = 100;
 
-/** Maps a property's index to the shortest path that decides it. A path is stored as a list of state keys. */
+/**
+ * Maps a property's index to the shortest example or counterexample that the random walks have found. Each path is stored as a list of state hashes.
+ */
 export type Trails = Map<number, readonly string[]>;
 
 /**

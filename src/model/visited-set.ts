@@ -46,7 +46,10 @@ export class VisitedSet {
     return this.#segments.reduce((sum, segment) => sum + countOf(segment), 0);
   }
 
-  /** Whether the set must grow soon. A full set still has room for other threads' in-progress insertions. */
+  /**
+   * Whether the set must grow, because a segment is at least 84% full. The remaining room absorbs the insertions that threads make before they
+   * notice.
+   */
   get isFull(): boolean {
     return this.#segments.some((segment) => countOf(segment) >= fullCount);
   }
@@ -60,8 +63,8 @@ export class VisitedSet {
     for (let probes = 0; probes < slots; probes++) {
       let found = segment[at] as number;
       if (found === 0) {
-        // The thread that sets the fingerprint's high half owns the entry. It writes the low half last, which signals to other threads that the entry
-        // is complete.
+        // Claim the empty slot by atomically writing the fingerprint's high half. The thread that succeeds writes the parent, then the low half. A
+        // nonzero low half tells other threads that the entry is complete.
         found = Atomics.compareExchange(segment, at, 0, high);
         if (found === 0) {
           segment[at + 2] = parentHigh;
@@ -123,7 +126,10 @@ const lastSlot = 4 * (slots - 1);
 const countAt = 4 * slots;
 const segmentBytes = 4 * (countAt + 4);
 
-/** Splits the entries of `old` between `segment` and `added`, according to `bit` in each entry's fingerprint. */
+/**
+ * Redistributes one segment's entries when the set grows. `old` is a copy of the segment's contents. An entry moves to `added` if `bit` is set in its
+ * fingerprint, and otherwise goes back into `segment`.
+ */
 function splitSegment(old: Int32Array, segment: Int32Array, added: Int32Array, bit: number): void {
   segment.fill(0);
   for (let from = 0; from < countAt; from += 4) {

@@ -15,8 +15,8 @@ const troubles = ['drift', 'jump'] as const;
 const measureMs = 400;
 const statusTimeoutMs = 1000;
 /**
- * The tolerance for a measured clock rate. Measurements are inexact because a status request takes time. The `rate` and `jump` options must change a
- * clock by more than twice the corresponding tolerance.
+ * The allowed error in a measured clock rate (relative) and in a measured jump. Measurements are inexact because a status request takes time. The
+ * smallest permitted `rate` and `jump` options exceed twice these tolerances, so no measurement can match both a faulty clock and a correct one.
  */
 const rateTolerance = 0.02;
 const jumpToleranceMs = 28;
@@ -82,7 +82,8 @@ function faultOf(nodes: readonly string[], changes: readonly ClockChange[], clus
   let injected: Change | null = null;
   return {
     description: nodes.map((node, place) => `${node} ${inWords(changes[place] ?? {})}`).join(', '),
-    // A node with a faulty clock may start elections too early, so only the other nodes are guaranteed to make progress.
+    // A node with a faulty clock may start elections too early, so count it as unavailable. Progress is expected only if the other nodes form a
+    // quorum.
     leavesQuorum: leavesQuorum(cluster, nodes),
     hit: nodes,
     inject: async () => {
@@ -91,8 +92,9 @@ function faultOf(nodes: readonly string[], changes: readonly ClockChange[], clus
     },
     heal: async () => {
       const healed = await change(cluster, clocks, nodes, undone);
-      // Restoring the clocks does not prove that the fault had an effect, but drift accumulated before the restore does. On a slow network, a small
-      // drift may be undetectable when the fault starts and only become measurable now that more time has passed.
+      // Check again whether the fault had an effect, if none was detected at injection. On a slow network, a small drift can be lost in the
+      // measurement error at first, yet be clear over the fault's whole duration. Use only readings from before the clocks were restored, because the
+      // restore itself is no evidence of the fault.
       const unseenFrom = injected?.effective === false ? injected.observed.start : [];
       const drifted = driftBetween(nodes, changes, unseenFrom, healed.observed.before);
       return { ...healed, evidence: [...drifted, ...healed.evidence], effective: drifted.length > 0 };
@@ -154,8 +156,8 @@ async function change(
 }
 
 /**
- * A reading of a node's clocks, paired with the true time of the reading. If the node's status does not include its clocks, they are read through the
- * cluster instead.
+ * A reading of a node's clocks, paired with the harness's own time (the true time) at that moment. The values come from the node's status response.
+ * If that does not include them, they come from the cluster's clock fault injector.
  */
 interface Look {
   readonly nowNs: number;
@@ -164,7 +166,7 @@ interface Look {
   readonly trueNs: number;
 }
 
-/** The target duration of a clock reading, and the maximum number of attempts to meet it. The fastest reading is used. */
+/** A slow clock reading is imprecise, so it is repeated until one takes at most 5 ms, up to five attempts. The fastest reading is used. */
 const quickNs = 5e6;
 const mostLooks = 5;
 
@@ -203,7 +205,8 @@ function compared(node: string, change: ClockChange, before: Look | null, start:
     return { sentence: `${node}: did not answer throughout`, asAsked: false, unhurt: true };
   }
   const rate = (end.nowNs - start.nowNs) / (end.trueNs - start.trueNs);
-  // The node reads both clocks at the same instant, so request latency does not matter here.
+  // The jump is how much further the wall clock advanced than the node's own monotonic clock. The node reads both at the same instant, so request
+  // latency does not affect the result.
   const jumpMs = start.wallMs - before.wallMs - (start.nowNs - before.nowNs) / 1e6;
   const rateIs = (wanted: number): boolean => Math.abs(rate - wanted) < rateTolerance * wanted;
   const jumpIs = (wantedMs: number): boolean => Math.abs(jumpMs - wantedMs) < jumpToleranceMs;

@@ -10,8 +10,8 @@ const faults = [...faultsInTurn, 'late'] as const;
 const targets = ['one', 'leader'] as const satisfies readonly Target[];
 
 /**
- * The nemesis that simulates an operator restoring, copying or losing a node's data. A system cannot use such a node, but it must reject the node and
- * uphold its guarantees.
+ * The nemesis that simulates an operator's mistakes with a node's data: restoring an old copy, wiping the disk, or starting a second cluster from a
+ * copy or backup. The system need not work with such data. It must reject any node that uses it, and still uphold its guarantees.
  */
 export const directory: NemesisKind = {
   name: 'directory',
@@ -63,7 +63,10 @@ function lateTarget(options: NemesisOptions, nodes: readonly string[]): FaultTar
   return { fault: 'late', nodes: (namedNodes(options, 'directory', { nodes }) ?? nodes.slice(-1)).slice(0, 1) };
 }
 
-/** Creates a fault that replaces a node's data. The other nodes must reject that node until its own data is restored. */
+/**
+ * Creates a fault that replaces a node's data with an older copy or an empty disk. The other nodes must reject that node until the fault ends and its
+ * original data is put back.
+ */
 function replaced(node: string, by: 'old-copy' | 'empty', cluster: Cluster): Fault {
   const directories = present(cluster.directories, 'only what can be injected is aimed');
   return {

@@ -17,9 +17,14 @@ const targets = ['one', 'minority', 'majority', 'leader'] as const satisfies rea
 /** The timeout for each membership change, in milliseconds. The request is retried while there is no leader or another change is in progress. */
 const changePatienceMs = 5000;
 const seeingPatienceMs = 2000;
-/** How long the cluster tries to add members that are down, in milliseconds. */
+/**
+ * How long to keep trying to add removed nodes back to the cluster while they are still down, in milliseconds. The nodes are restarted afterwards.
+ */
 const absencePatienceMs = 1000;
-/** The timeout for restoring all nodes to voters, in milliseconds. Quorum loss caused by other faults usually ends sooner than this. */
+/**
+ * The timeout for making every node a voter again when the fault ends, in milliseconds. This needs a quorum, so the timeout is longer than other
+ * faults usually keep a majority down.
+ */
 const healPatienceMs = 30_000;
 
 /** The nemesis that removes nodes from the cluster or demotes them to learners. All nodes become voters again when the fault ends. */
@@ -53,16 +58,20 @@ export const membership: NemesisKind = {
 };
 
 /**
- * Creates a fault that requests each membership in `stages`, in order. A node counts as hit if it is not a voter in some stage.
+ * Creates a fault that changes the cluster's membership to each one in `stages`, in order. A node counts as affected if any stage removes or demotes
+ * it.
  *
- * The fault leaves a quorum only if the unaffected nodes form a majority of all nodes. In that case they also form a majority of the voters at every
- * stage, and in both halves of a joint configuration.
+ * The fault counts as leaving a quorum only if the unaffected nodes are a majority of all nodes. They vote in every stage, so they are then also a
+ * majority of each stage's voters. This covers both halves of each joint configuration too.
  */
 function faultOf(shape: string, stages: readonly MemberNames[], cluster: Cluster): Fault {
   const nodes = servingNodes(cluster);
   const hit = notVoting(nodes, stages);
   const last = stages.at(-1) as MemberNames;
-  /** The nodes that stay down for the entire fault, even while they are being added back to the cluster. */
+  /**
+   * The nodes that are killed once they have been removed. They stay down during the first attempt to add them back. Empty unless the shape is
+   * `absent`.
+   */
   const absent = shape === 'absent' ? hit : [];
   /** The memberships that were already in effect before this fault. Observing one of them does not prove that the fault had an effect. */
   const found: MemberNames[] = [];

@@ -29,10 +29,10 @@ export interface Repetition {
   /**
    * The event that triggers each fault. Absent if faults start at random times.
    *
-   * With `election`, a fault starts shortly after the previous one ends, and lasts until another node becomes leader. Any other value names a step:
-   * the fault starts when a node takes that step, and targets that node first.
+   * - `election`: a fault starts shortly after the previous one ends. It lasts until another node becomes leader, or at most `forMs`.
+   * - A kind of step, such as `snapshot`: a fault starts when a node takes that step. That node is the first one chosen as a target.
    *
-   * When `at` is set, `everyMs` equals `forMs`, the usual fault duration.
+   * When `at` is set, faults have no fixed interval, and `everyMs` is simply set to `forMs`.
    */
   readonly at?: 'election' | StepKind;
 }
@@ -57,7 +57,10 @@ export interface Fault {
   readonly leavesQuorum: boolean;
   /** The nodes that the fault disables or cuts off from the largest group. */
   readonly hit: readonly string[];
-  /** The only node that can communicate with all the others. Absent if the other nodes can all communicate directly. */
+  /**
+   * The node that holds a partially connected group together, such as the middle node of a `bridge` partition. It reaches every node outside `hit`,
+   * but some of those cannot reach each other. Absent if they all can.
+   */
   readonly hub?: string;
   /** Starts the fault. `fault` is the name that the cluster uses to identify it. */
   inject(fault: string): Promise<Evidence>;
@@ -88,7 +91,10 @@ export interface NemesisKind {
   fromStart?(options: NemesisOptions, nodes: readonly string[]): FaultTarget | null;
   /** The `administration` function that this nemesis calls on the system under test, such as `changeMembers`. */
   readonly takes?: keyof Administration;
-  /** Whether the nemesis needs the `disks` or `power` port. If so, nodes in Docker are started through a launcher. */
+  /**
+   * Whether the nemesis injects disk faults or power cuts. If so, each node in Docker is started through a wrapper program that lets the harness
+   * intercept its disk calls.
+   */
   readonly hurtsDisks?: true;
   /** Whether the backend supports this nemesis with these options. Absent if every backend does. */
   isInjectable?(cluster: Cluster, options: NemesisOptions): boolean;

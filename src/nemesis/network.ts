@@ -12,18 +12,20 @@ type Trouble = (typeof troubles)[number];
 
 const echoCount = 40;
 /**
- * The minimum number of affected messages that the network counters must show for a fault to count as effective when the test messages show no
- * effect. For the `answers` fault, one lost response is enough, because it breaks a connection.
+ * The number of messages that a fault must affect, according to the network's counters, to count as effective. The counters decide only if the
+ * harness's test messages showed no effect. For the `answers` fault, one lost response is enough, because it breaks a connection.
  */
 const fewestAffected = (fault: Trouble): number => (fault === 'answers' ? 1 : 10);
 
 /**
- * The nemesis that degrades all links to and from some nodes without cutting them. The `answers` fault breaks a connection when a response is due, so
- * the client cannot tell whether its request took effect.
+ * The nemesis that degrades all links to and from some nodes without cutting them. Its `answers` fault resets a connection instead of delivering the
+ * response, so the client cannot tell whether its request took effect.
  *
- * Evidence comes from test messages echoed before and during the fault. They show an effect if loss, duplication or reordering appears only during
- * the fault, or if the median round-trip time grows by a factor of more than 1.5. If they show no effect, because the fault is mild or no link could
- * be tested, the network counters decide instead, and the evidence says so.
+ * To prove that a fault had an effect, the nemesis pings one link before and during the fault. It looks for new loss, duplication or reordering, or
+ * for a median round-trip time that is more than 1.5 times as long.
+ *
+ * The pings may show nothing, because the fault is mild or no link was reachable. In that case, the network's counters of affected messages decide,
+ * and the evidence says so.
  */
 export const network: NemesisKind = {
   name: 'network',
@@ -89,7 +91,7 @@ function faultOf(target: Impairment, cluster: Cluster): Fault {
     description: `${fault} on all links of ${nodes.join(' ')}`,
     // The links between the other nodes stay healthy, so those nodes can make progress if they form a majority.
     leavesQuorum: leavesQuorum(cluster, nodes),
-    // Nodes rely on the links to their dependencies, so degrading a dependency's links affects every node.
+    // If a target is a service that the nodes depend on, such as a database, the fault affects every node.
     hit: nodes.every((node) => servingNodes(cluster).includes(node)) ? nodes : cluster.nodes,
     inject: async (name) => {
       const open = await cluster.partitions.probe();
@@ -143,7 +145,7 @@ function isSeen(fault: Trouble, before: Echoes | null, under: Echoes | null): bo
     case 'bandwidth':
       return slower || lost;
     case 'answers':
-      // This fault breaks connections, and test messages do not use connections, so they cannot detect it.
+      // The `answers` fault only breaks connections. Test messages are connectionless, so they can never show its effect.
       return false;
   }
 }
@@ -179,7 +181,8 @@ async function countedSince(faults: NetworkFaults, fault: Trouble, before: Reado
   let affected = 0;
   for (const [link, then] of before) {
     const now = await faults.traffic(link);
-    // Delays and bandwidth limits affect every transmission, including retransmissions. Loss, duplication and reordering affect whole messages.
+    // Count the total in the unit that the fault acts on. Delays and bandwidth limits act on every transmission, including retransmissions. Loss,
+    // duplication and reordering act on messages, each of which is counted once.
     all += fault === 'delay' || fault === 'bandwidth' ? now.sent - then.sent : now.messages - then.messages;
     affected += affectedBy(fault, now) - affectedBy(fault, then);
   }

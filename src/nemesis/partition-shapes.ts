@@ -65,11 +65,16 @@ export function describe(shape: PartitionShape, groups: Groups): string {
   }
 }
 
-/** The nodes that a partition cuts off, and the node through which the others communicate. */
+/**
+ * The effect of a partition, as seen from the best-connected node (the one with the fewest cut links): which nodes are cut off from it, and whether
+ * the rest can still reach each other.
+ */
 export interface Cutting {
-  /** The nodes whose link to the best-connected node is cut in at least one direction. These nodes may have no leader. */
+  /**
+   * The nodes whose link to the best-connected node is cut in at least one direction. They count as cut off, and cannot be expected to have a leader.
+   */
   readonly off: readonly string[];
-  /** The best-connected node, if the nodes that are not cut off can communicate only through it. Null if they can all communicate directly. */
+  /** The best-connected node, if some of the nodes that it reaches cannot reach each other, as in a `bridge` partition. Null if they all can. */
   readonly hub: string | null;
 }
 

@@ -139,7 +139,8 @@ function faultOf(shape: PartitionShape, groups: readonly (readonly string[])[], 
     },
     heal: async (fault) => {
       const evidence = await heal(cluster, fault, links);
-      // The fault does not count as effective if a link was still open when it started, because the report would describe the wrong partition.
+      // If a link that should have been cut still let connections through, the fault does not count as effective. The partition that occurred was not
+      // the one that the report describes.
       return { ...evidence, effective: evidence.effective && !leaked };
     },
   };

@@ -49,7 +49,8 @@ interface Seen extends Pick<NodeObservation, 'state' | 'detail'> {
 async function inject(cluster: Cluster, nodes: readonly string[], method: PauseMethod): Promise<Evidence> {
   await Promise.all(nodes.map((node) => cluster.pause(node, method)));
   const seen = await seeAll(cluster, nodes);
-  // The pause is effective if at least one node is paused and none responds. The other nodes may have been killed by another fault.
+  // The pause is effective if at least one target is paused and no target responds. Not every target has to be paused, because another fault may have
+  // killed some of them.
   const observed = Object.values(seen);
   const still = observed.some(({ state }) => state === 'paused') && observed.every(({ answers }) => answers !== true);
   return { evidence: sentences(seen), effective: still, observed: seen };

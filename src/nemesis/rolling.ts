@@ -77,7 +77,10 @@ async function isServing(cluster: Cluster, node: string): Promise<boolean> {
   return system.status === undefined || isLed(cluster, node);
 }
 
-/** Whether the node is the leader or follows one. Also true if the leader reports that the node is not a member. */
+/**
+ * Whether the cluster has a leader, and this node either is that leader or follows one. A node that the leader does not list as a member also passes,
+ * because it cannot be expected to follow.
+ */
 async function isLed(cluster: Cluster, node: string): Promise<boolean> {
   const leader = await leaderStatus(cluster, questionTimeoutMs);
   if (leader === null) return false;

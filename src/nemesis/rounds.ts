@@ -16,15 +16,18 @@ export interface FaultPorts {
 }
 
 /**
- * Tests one failover from start to finish. The run's first fault lasts until clients are served again, and no other fault starts until then.
- * Otherwise, a slow failover would be indistinguishable from one that never happens.
+ * Gives the cluster one undisturbed chance to fail over. The run's first fault stays active until clients are served again or `patienceMs` has
+ * passed. No other fault starts in the meantime. If the fault were healed sooner, a slow failover would look the same as one that never happens.
  */
 export interface FailoverTrial {
   /** The maximum time to keep the first fault active while waiting for clients to be served, in milliseconds. */
   readonly patienceMs: number;
   /** Whether the nodes unaffected by the fault are serving their clients. `sinceNs` is the fault's start time. */
   isServed(sinceNs: number, hit: readonly string[]): boolean;
-  /** Whether the failover test is finished. Also true if the first fault left no majority. */
+  /**
+   * Whether the failover test is finished, so that other faults may start. Set once the run's first fault is healed, even if that fault left no
+   * majority and so tested no failover.
+   */
   isOver: boolean;
 }
 
@@ -71,9 +74,9 @@ export function workingTimes(
 const lookForElectionMs = 2;
 
 /**
- * Returns a random delay between a node's step and the fault that it triggers, in milliseconds. Most delays are far below the maximum, `mostMs`,
- * because independently timed faults rarely land right after a step. Just after an election, for example, some nodes do not yet have the new leader's
- * first entry.
+ * Returns a random delay of up to `mostMs` milliseconds between a triggering event, such as an election, and its fault. Short delays are strongly
+ * favored, because randomly timed faults rarely hit the brief window after such an event. Just after an election, for example, some nodes do not yet
+ * have the new leader's first entry.
  */
 function momentMs(random: Random, mostMs: number): number {
   return mostMs * random.fraction() * random.fraction() * random.fraction();
@@ -83,7 +86,8 @@ const mostAfterElectionMs = 100;
 /** The maximum delay between a node's step and the fault that it triggers, in milliseconds. This is roughly how long a few disk writes take. */
 const mostAfterStepMs = 20;
 /**
- * How long the first fault waits for its triggering step, in milliseconds. After that it starts anyway, because some steps occur only after a fault.
+ * How long the first fault waits for a node to take its triggering step, such as a catch-up, in milliseconds. After that, the fault starts without
+ * the trigger. Some steps occur only as the result of a fault, so the wait might otherwise never end.
  */
 const firstStepMs = 1000;
 
@@ -156,8 +160,8 @@ export function nemesisRounds(
   const nextStep = async (kind: StepKind, withinMs: number): Promise<string | null> => {
     if (sleeper.isCancelled) return null;
     waiting = cancellableSleep(clock);
-    // A catch-up has three steps: the leader sends a snapshot, the follower receives it, and the follower resumes from it. Skip a random number of
-    // steps so that faults land on each of the three.
+    // One catch-up is reported as three steps: the leader sends a snapshot, the follower receives it, and the follower resumes from it. Skip zero to
+    // two of these reports at random, so that a fault can strike at any of the three points.
     const passed = kind === 'catch-up' ? random.integer(0, 2) : 0;
     const node = await untilStep(cluster, kind, waiting, Math.max(0, withinMs), passed);
     await sleeper.sleep(momentMs(random, mostAfterStepMs));
@@ -234,11 +238,11 @@ export interface NamedFault {
 }
 
 /**
- * Injects one fault, waits for `untilOver`, and heals the fault. If the fault hits the leader and the other nodes can elect a new one, the leader's
- * name is passed to `untilOver`.
+ * Injects one fault, awaits the `untilOver` callback, and heals the fault. `untilOver` receives the leader's name if the fault hits the leader and
+ * the other nodes can elect a new one, and null otherwise.
  *
- * Records two pairs of operations in the history, `start-NEMESIS` and `stop-NEMESIS`, whose values share the same `fault` field. The recorded target
- * is enough to replay the fault.
+ * The history gets two operations, each with an invocation and a completion. For the `kill` nemesis, they are `start-kill` and `stop-kill`. All four
+ * records carry the fault's name in their `fault` field. The first also holds the target, which is enough to replay the fault.
  */
 export async function inflict(
   { cluster, record }: FaultPorts,

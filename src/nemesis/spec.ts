@@ -54,7 +54,9 @@ export function isModule(name: string): boolean {
   return /[./\\]/.test(name);
 }
 
-/** Whether the nemesis is available. A stored run can be checked without its nemesis, but it cannot be replayed. */
+/**
+ * Whether the nemesis is built in or its user module has been loaded. Replaying a stored run requires this, but checking the run's history does not.
+ */
 export function isLoaded(name: string): boolean {
   return !isModule(name) || ownKinds.has(name);
 }

@@ -8,8 +8,10 @@ const statusTimeoutMs = 300;
 const pauseMs = 10;
 
 /**
- * Waits up to `withinMs` for a node to take a step of the given kind. If the cluster reports steps directly, the first `passed` steps are skipped.
- * Resolves to the node, or to null on timeout or if `waiting` is cancelled. Always cancels `waiting` before returning.
+ * Waits up to `withinMs` for a node to take a step of the given kind, such as `snapshot`. Resolves to that node, or to null on timeout.
+ *
+ * The first `passed` matching steps are ignored, unless steps have to be detected by polling. The caller can cancel `waiting` to end the wait early
+ * with null. This function always cancels `waiting` before it returns.
  */
 export async function untilStep(
   cluster: Cluster,

@@ -59,7 +59,10 @@ export class Aiming<Choice extends string> {
   readonly #hits = new Map<string, number>();
   #sparesLeader = false;
 
-  /** `choices` are the possible targets or partition shapes. `atLeader` is the choice that targets the leader. */
+  /**
+   * `choices` are the targets (such as `minority`) or partition shapes to cycle through. `atLeader` is the one that hits the leader, such as
+   * `isolate-leader`.
+   */
   constructor(choices: readonly Choice[], atLeader: Choice, random: Random) {
     this.#rotation = new Rotation(choices, random);
     this.#atLeader = atLeader;
@@ -94,8 +97,10 @@ export class Aiming<Choice extends string> {
   }
 
   /**
-   * Moves the leader to the end of the list on every other call, so that it is sometimes spared. The list starts with the least-hit nodes, and a
-   * leader elected after a fault is one of those. Without this step, every fault that hits a majority would also hit the leader.
+   * On every other call, moves the leader to the end of `nodes`, so that a fault on a majority spares it.
+   *
+   * Targets are taken from the front of the list, which holds the least-hit nodes. A newly elected leader escaped the previous fault, so it is among
+   * them. Left there, it would be hit by every fault on a majority.
    */
   async leaderLast(nodes: readonly string[], cluster: Cluster): Promise<readonly string[]> {
     this.#sparesLeader = !this.#sparesLeader;
@@ -141,8 +146,8 @@ export class NodeTargets {
   }
 
   /**
-   * Chooses the nodes for the next fault. If `first` is given, that node is targeted first, and the check for which other nodes are running is
-   * skipped to save time.
+   * Chooses the nodes for the next fault, normally preferring nodes that are running. If `first` is given, that node goes to the front of the
+   * candidates instead. No node is asked whether it is running in that case, because asking would delay the fault.
    */
   async choose(cluster: Cluster, first?: string): Promise<ChosenNodes & { readonly target: Target | 'named' }> {
     if (this.#named !== undefined) return { target: 'named', nodes: this.#named };
@@ -207,7 +212,10 @@ async function runningFirst(cluster: Cluster, nodes: readonly string[]): Promise
   return [...running, ...nodes.filter((node) => !running.includes(node))];
 }
 
-/** Whether the nodes outside `hit` can make progress. They must form a majority, and `cut` must not contain any link they need. */
+/**
+ * Whether the nodes outside `hit` can make progress. They must form a majority. Every service that they depend on, such as a database, must also be
+ * outside `hit`, and their links to it must not be in `cut`.
+ */
 export function leavesQuorum(cluster: Cluster, hit: readonly string[], cut: readonly Link[] = []): boolean {
   const serving = servingNodes(cluster);
   const left = serving.filter((node) => !hit.includes(node));

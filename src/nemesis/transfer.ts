@@ -68,7 +68,9 @@ function faultOf(transferees: readonly string[], cluster: Cluster): Fault {
 
 interface HandOver {
   readonly sentence: string;
-  /** A node that confirms the new leader in a later term, or null if no node does. */
+  /**
+   * Another node whose status confirms that the transfer succeeded, usually by naming the new leader in a later term. Null if no node confirmed it.
+   */
   readonly witness: string | null;
 }
 

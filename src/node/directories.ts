@@ -24,7 +24,8 @@ export function raftDirectories(application: ApplicationKind): DirectoryObserver
       );
     },
     refusal: /is refused by .*(?:a copy or an old backup|another directory).*/,
-    // Without a state machine, the messages live in the application's own database, which backups do not include.
+    // Do not test backups with the `deliveries` application. It keeps its messages in its own database instead of a state machine, and backups do not
+    // include that database.
     ...(application === 'deliveries' ? {} : { backups }),
   };
 }

@@ -35,8 +35,9 @@ export function drawNodeOptions(random: Random, run: DrawnRun): GivenNodeOptions
 }
 
 /**
- * Chooses a random application. If the run has disk faults or snapshot-triggered faults, the choice favors the application that keeps its own data on
- * disk. The other applications do not notice a faulty disk, and their snapshots are identical on all nodes.
+ * Chooses a random application for the nodes to run. Favors `disk`, which keeps its own data on disk, if the run has disk faults or
+ * snapshot-triggered faults. Those faults test less in the other applications, which do not notice a faulty disk and take identical snapshots on all
+ * nodes.
  */
 function drawApplication(random: Random, nemeses: readonly string[]): ApplicationKind {
   const concerns = waitsForSnapshots(nemeses) || nemeses.some((nemesis) => nemesis.startsWith('disk'));
@@ -69,8 +70,10 @@ function drawLeases(random: Random, nemeses: readonly string[]): GivenNodeOption
 }
 
 /**
- * Chooses a random snapshot interval, in log entries, or null for no snapshots. A node takes at most a few hundred snapshots: each one contains every
- * message so far, so more would dominate CPU time. If `isNeeded` is set, snapshots are as frequent as possible.
+ * Chooses a random snapshot interval, in log entries, or null for no snapshots. The interval is long enough that a node takes at most a few hundred
+ * snapshots per run. Each snapshot contains every message so far, so taking more would dominate CPU time.
+ *
+ * `isNeeded` means that some fault is triggered by snapshots. In that case, the result is one of the two shortest allowed intervals.
  */
 function drawSnapshotEvery(random: Random, messages: number, isNeeded: boolean): number | null {
   if (random.integer(1, 4) === 1 && !isNeeded) return null;
@@ -80,11 +83,11 @@ function drawSnapshotEvery(random: Random, messages: number, isNeeded: boolean):
 }
 
 /**
- * Chooses random node limits. Half of the runs use the defaults. The rest use small log files, multi-chunk snapshots, and few entries per message
- * (but enough for the load).
+ * Chooses random overrides for a node's limits. Half of the runs keep the defaults. The rest use small log files, small snapshot chunks, and few
+ * entries per message.
  *
- * `underWay` is the estimated number of in-flight log entries. If `inPieces` is set, the defaults are never used, because they send most snapshots in
- * a single chunk.
+ * `underWay` is the estimated number of in-flight log entries. The chosen limits leave room for more than three times that many. `inPieces` forces
+ * the small limits, because with the defaults most snapshots fit in a single chunk.
  */
 function drawLimits(
   random: Random,
@@ -106,7 +109,7 @@ function drawLimits(
     maxUncommittedBytes: random.pick([10_000, 1_000_000]),
     // With the `disk` application, each node opens its own session, so the session limit must be high.
     maxSessions: application === 'disk' ? 1000 : random.fork('sessions').pick([1, 2, 1000]),
-    // Keep the default message limits if the load is too high for all of the lower choices.
+    // If none of the reduced per-message limits can carry this run's load, keep the defaults.
     ...(messages.length === 0 ? {} : random.pick(messages)),
   };
 }

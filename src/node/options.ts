@@ -86,7 +86,10 @@ export function optionsOfOthers(module: string, given: GivenNodeOptions): NodeOp
   });
 }
 
-/** Returns the log compaction settings, or null if compaction is disabled. A fifth of the entries are kept for followers that are slightly behind. */
+/**
+ * Returns the log compaction settings, or null if compaction is disabled. After a snapshot, the last `snapshotEvery / 5` entries are kept, so that a
+ * follower that is slightly behind can catch up without the snapshot.
+ */
 function compactionOf(snapshotEvery: number | null = 1000): Compaction | null {
   return snapshotEvery === null ? null : { snapshotEvery, keptEntries: Math.floor(snapshotEvery / 5) };
 }

@@ -13,8 +13,11 @@ export interface NodeStep {
 type IsReached = (step: NodeStep) => boolean;
 
 /**
- * States that have exposed bugs in Raft implementations and that many runs never reach. A swarm counts how many runs reach each state, because only
- * those runs can find a bug there. The states are grouped by which part of the node's state must change to reach them.
+ * Situations, such as a split vote, that have exposed bugs in Raft implementations but that many runs never reach. A run can find such a bug only if
+ * it reaches the situation, so a swarm counts the runs that reach each one.
+ *
+ * The predicates are grouped by a part of the node's state, such as `log` or `office` (term and role name). A group is evaluated only after a step
+ * that changed that part.
  */
 const rareStates = {
   office: {
@@ -92,7 +95,7 @@ export type RareState =
 const statesOfLives = {
   'a crash takes entries from a log': (last: State, now: State) => now.log.last < last.log.last,
   'a node starts again from a snapshot': (_: State, now: State) => now.logStart.index > 0,
-  // The node has stored a snapshot from the leader, but the write that resets its log to start after that snapshot is not yet durable.
+  // The node went down after storing a snapshot from the leader, but before it had durably reset its log to start after that snapshot.
   'a node ends before its log goes on from a snapshot of the leader': ({ log, logStart, unsynced }: State) =>
     logStart.index > 0 && log.last === logStart.index && unsynced.length > 0,
 } as const;

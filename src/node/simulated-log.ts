@@ -21,8 +21,8 @@ export const logDamage: DamageObserver = {
   },
 
   /**
-   * Whether the bit flips in a node's log explain its error. The error must point to a sector that contains a flipped bit, and the log must be valid
-   * once all flips are undone.
+   * Whether a node's `corrupt-log` error was caused by the injected bit flips rather than by a bug. The error must point to a sector that contains a
+   * flipped bit, and the log must be valid once all flips are undone.
    */
   explains: (error, met, now, files) => {
     if (!(error instanceof ChaosError) || error.code !== 'corrupt-log') return false;

@@ -113,7 +113,8 @@ export class TraceCollector {
     const last = this.#commits.at(-1);
     const before = this.#unkeptCommit;
     if (last === undefined || point.time - last.time >= commitStepNs || point.commitIndex < last.commitIndex) {
-      // Keep the last point before the commit index jumps, so the chart stays flat until the jump.
+      // Commit points are thinned out for the chart. Before adding this one, also add the last point that was skipped. The chart then shows an idle
+      // period as a flat line, followed by a jump.
       if (before !== null) this.#keepCommit(before);
       this.#keepCommit(point);
       this.#unkeptCommit = null;

@@ -64,7 +64,7 @@ export interface RecoveredTrace extends TraceLine {
   readonly snapshot: number;
   /** The log's terms as (index, term) pairs: one for the entry just before the start of the log, and one for each change of term. */
   readonly terms: readonly (readonly [number, number])[];
-  /** The configurations (lists of members) in the log that may still be in use. */
+  /** The last committed configuration (list of members) and all later ones in the log, each with its log index. */
   readonly configurations: readonly { readonly index: number; readonly members: readonly TracedMember[] }[];
 }
 

@@ -2,8 +2,9 @@ import { type Clock, nowMs } from '../base/clock.ts';
 import type { Delivery } from './protocol/events.ts';
 
 /**
- * Limits on how long (in milliseconds) and how many messages the node delivers to the application per event loop turn. Once a limit is reached, the
- * node yields to handle heartbeats, votes and responses. Without the time limit, a slow `apply` would cost the node its leadership.
+ * How much the node delivers to the application in one event loop turn: at most `sliceMs` milliseconds of work, in batches of at most `sliceLength`
+ * messages. It then yields to handle heartbeats, votes and responses. Without the time limit, a slow `apply` would delay heartbeats and cost the node
+ * its leadership.
  */
 const sliceMs = 10;
 const sliceLength = 1000;
@@ -35,7 +36,10 @@ export class ApplicationQueue {
     this.#guarded = guarded;
   }
 
-  /** Whether any delivered messages are still waiting in this queue. */
+  /**
+   * Whether the application is behind the protocol, because a batch of messages or a snapshot restore is unfinished. Further work is queued in the
+   * meantime.
+   */
   get paused(): boolean {
     return this.#paused;
   }
@@ -86,7 +90,8 @@ export class ApplicationQueue {
     const isShort = start === 0 && deliveries.length <= sliceLength;
     const slice = isShort ? deliveries : deliveries.slice(start, start + sliceLength);
     const next = start + (startMs >= endMs ? 0 : this.#application.deliver(slice, isOver));
-    // Set the deadline only if time has passed, because a simulated clock does not advance during a delivery.
+    // Share the deadline with later deliveries in this event loop turn, and clear it when the turn ends. Skip this if the delivery took no time,
+    // which is always the case on a simulated clock.
     if (this.#sliceEndMs === null && nowMs(this.#clock) > startMs) {
       this.#sliceEndMs = endMs;
       this.#clock.soon(() => {

@@ -8,8 +8,9 @@ import { maxWaitingBytes } from './transport/limits.ts';
 const maxForwardedBytes = maxWaitingBytes / 2;
 
 /**
- * Tracks unanswered requests from this node's clients. A follower forwards each request to its leader. This class holds back requests that would
- * overflow the send queue to the leader or delay other messages in that queue.
+ * Applies backpressure to requests from this node's clients. A follower forwards each request to its leader, and too many at once would overflow the
+ * send queue or delay Raft's own messages. This class therefore tracks the total size of unanswered requests, and holds back new ones that would
+ * exceed a limit.
  */
 export class AskedRequests {
   #heldBack: ClientRequest[] = [];
@@ -26,7 +27,8 @@ export class AskedRequests {
   }
 
   /**
-   * Returns the held-back requests that the protocol can handle now. `isAwaited` reports whether a client is still waiting for a request's response.
+   * Removes and returns the held-back requests that may proceed, oldest first. A leader takes all of them. A follower takes only as many as fit
+   * within the limit on forwarded bytes. Requests for which `isAwaited` returns false are discarded, because their clients have stopped waiting.
    */
   take(isLeader: boolean, isAwaited: (requestId: number) => boolean): readonly ClientRequest[] {
     const taken: ClientRequest[] = [];

@@ -36,7 +36,8 @@ export class Certificates {
       if (!read.ok) throw read.error;
       this.#use(read.value);
     } catch (error) {
-      // The certificate and key files may briefly not match while an operator replaces them one at a time.
+      // Keep using the old certificates, and only emit a notice. The error may be temporary: the certificate and key files do not match while an
+      // operator replaces them one at a time.
       const { message } = asChaosError(error, 'tls');
       this.#notices.notice(`goes on with the earlier certificates: ${message}`, 'bad-certificate');
     }
@@ -66,8 +67,8 @@ export class Certificates {
 }
 
 /**
- * Formats a duration for a notice, in whole days or hours. A notice is repeated only when its text changes, so this limits it to once per day or
- * hour.
+ * Formats a duration for a notice, in whole days or hours. A notice is repeated only when its text changes, so this coarse rounding limits an expiry
+ * warning to once per day or hour.
  */
 function shownTime(ms: number): string {
   const [count, unit] = ms < 2 * dayMs ? [Math.floor(ms / hourMs), 'hour'] : [Math.floor(ms / dayMs), 'day'];

@@ -6,12 +6,15 @@ import { isCatchingUp, snapshotOf } from './protocol/snapshots.ts';
 import type { State } from './protocol/state.ts';
 import type { SnapshotStore } from './snapshot-store.ts';
 
-/** The factor by which the log may exceed its usual length while a follower is catching up. Snapshots are postponed until this limit is reached. */
+/**
+ * How long a snapshot may be postponed while a follower is catching up, as a multiple of the snapshot threshold. Once the log has grown this much,
+ * the node takes the snapshot anyway.
+ */
 const mostGrowth = 4;
 
 /**
- * Snapshots the application once the log has grown enough. Each follower does so at a random point before the leader would. Without this jitter, all
- * nodes would be busy taking snapshots at the same time, because they have the same log.
+ * Takes a snapshot of the application once the entries or bytes since the last one reach a configured threshold. A follower uses a random 50% to 100%
+ * of that threshold. All nodes have the same log, so without this jitter they would all be busy taking snapshots at the same time.
  */
 export class Compactor {
   readonly #settings: Pick<DriverSettings, 'snapshotEvery' | 'snapshotBytes'>;
@@ -47,7 +50,8 @@ export class Compactor {
     // This node's snapshot threshold, as a fraction of the configured log length.
     const usual = state.role.name === 'leader' ? 1 : this.#followersGrowth;
     if (growth < usual) return;
-    // Do not take a new snapshot while one is being sent to a follower, because the log must keep the entries that follow the snapshot being sent.
+    // Postpone the snapshot while a follower needs or is receiving the current one. A new snapshot would compact away the entries that the follower
+    // needs next, forcing it to start over. The postponement ends once the log reaches `mostGrowth` times the threshold.
     if (growth < mostGrowth && (isCatchingUp(state) || this.#snapshots.sends)) return;
     const snapshot = snapshotOf(state);
     if (snapshot === null) return;

@@ -141,7 +141,7 @@ export function checkTimeout(where: string, timeoutMs: number): void {
   check(isNumber(timeoutMs) && timeoutMs > 0, where, timeoutMs, 'Give a number of milliseconds above 0.');
 }
 
-/** Throws if `name` is invalid. An empty name is invalid because the log uses it to encode "no vote". */
+/** Throws if `name` is invalid. An empty name is invalid because the log stores an empty string to mean that the node has not voted. */
 export function checkName(where: string, name: string): void {
   const isName = typeof name === 'string' && /^[^\p{C}]{1,255}$/u.test(name);
   check(isName, where, name, 'Names have 1 to 255 characters, none of them a control character.');

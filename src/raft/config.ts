@@ -51,9 +51,11 @@ export interface RaftConfig<Result = unknown> {
    */
   readonly tls?: TlsOptions | (() => TlsOptions);
   /**
-   * The maximum clock rate difference between any two nodes, as a fraction such as 0.1. If set, the leader serves reads under a lease, without
-   * contacting other nodes. Leases also assume that a process is never paused without noticing. Must be the same on all nodes. With the default,
-   * null, reads are linearizable regardless of clock behavior.
+   * Enables lease reads, which the leader serves without contacting other nodes. The value is the maximum difference in clock rate between any two
+   * nodes, such as 0.1 for 10%. Must be the same on all nodes.
+   *
+   * Lease reads are safe only if that bound holds and a node's clock keeps running while its process is paused. The default, null, disables leases,
+   * so reads are linearizable regardless of clock behavior.
    */
   readonly leaseClockDrift?: number | null;
   /**
@@ -61,7 +63,10 @@ export interface RaftConfig<Result = unknown> {
    * mixes in its name and boot count.
    */
   readonly seed?: number;
-  /** Receives operator notices, such as a rejected peer connection. `what` is a human-readable message. Base alerts on the notice's code instead. */
+  /**
+   * Receives notices for operators, such as a rejected peer connection. `what` is a human-readable message. Base alerts on `notice.code`, which is
+   * stable across versions, rather than on that text.
+   */
   readonly onNotice?: (what: string, notice: Notice) => void;
   /**
    * Called when the node has stopped because its disk failed, an invariant was violated or the state machine threw. The error has a `code` and a

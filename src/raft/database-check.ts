@@ -7,9 +7,11 @@ import type { MemberPort } from './local-member.ts';
 const retryMs = 1000;
 
 /**
- * Checks the application's database against the cluster once this node knows the cluster's state. Returns an error if the database contains messages
- * that the cluster lacks. If this went undetected, an equal number of new messages would be skipped and never reach the database. Returns null if
- * there is no mismatch, or if the node stops first.
+ * Checks that the application's database belongs to this cluster and is not ahead of it. Retries until the cluster answers. Returns an error on a
+ * mismatch, and null if there is none or the node stops first.
+ *
+ * A node skips messages up to the database's stored position. If the database were at 100 and the cluster at 90, the next 10 messages would silently
+ * never reach the database.
  */
 export async function databaseMismatch(
   clock: Clock,
@@ -25,7 +27,7 @@ export async function databaseMismatch(
       return committed >= position ? null : otherCluster(`it has ${position} messages, and the cluster ${committed}`);
     } catch (error) {
       if (!(error instanceof RaftError) || error.code === 'stopped') return null;
-      // The attempt failed because there was no leader.
+      // The read failed, usually because there is no leader yet. Wait, then try again.
       await sleep(clock, retryMs);
     }
   }

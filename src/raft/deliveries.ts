@@ -53,8 +53,8 @@ export class Deliveries {
   }
 
   /**
-   * Iterates over the messages starting at position `from`. This is not a generator, because a generator's `return` would not take effect until the
-   * next message arrived.
+   * Iterates over the messages starting at position `from`. The iterator is written by hand so that `return` ends it immediately. An async generator
+   * that is waiting for a message would not handle `return` until that message arrived.
    */
   from(from: number, signal: AbortSignal | null): AsyncIterableIterator<DeliveredMessage> {
     let position = from;

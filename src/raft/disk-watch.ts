@@ -114,8 +114,8 @@ export class DiskWatch {
   #lookAfter(delayMs: number): void {
     this.#timer = this.#clock.setTimer(delayMs, () => {
       this.#timer = null;
-      // Defer the check until the other events in this turn have run. If the process was paused, those events include the completions of calls that
-      // would otherwise appear to be hung.
+      // Look for hung calls only after the other events in this event loop turn have run. After the process has been paused, this timer may fire
+      // before the callbacks of disk calls that completed long ago. Those calls would wrongly appear to be hung.
       this.#clock.soon(() => this.#look());
     });
   }

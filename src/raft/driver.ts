@@ -41,7 +41,10 @@ export class RaftDriver {
   #state: State | null = null;
   #backoff: ElectionBackoff | null = null;
   #turnIsDue = false;
-  /** Whether the first log entry is committed on this node. Once it is, the log ID is known. */
+  /**
+   * Whether this node knows the log ID, the random ID that identifies its cluster's log. The ID is in the first entry, so it is final only once that
+   * entry is committed.
+   */
   #hasLog: boolean;
   /** The callers of `stop` that are waiting for the storage to close. */
   readonly #closing: Callback<void>[] = [];
@@ -198,8 +201,8 @@ export class RaftDriver {
   }
 
   /**
-   * Queues a timeout ahead of the other events pending in this event loop turn, so that a leader's message from the same turn can still reset the
-   * timer.
+   * Queues a timeout ahead of the other events in this event loop turn. If a leader's message arrived in the same turn, it is handled after the
+   * timeout, so it still resets the election timer.
    */
   #onTimeout(event: Event): void {
     this.#inbox.unshift(event);
@@ -271,7 +274,8 @@ export class RaftDriver {
         this.#ports.storage.append(effect.write);
         return;
       case 'send':
-        // A `snapshot-taken` response prompts the leader to send the next snapshot chunk, so delay it until most of the earlier chunks are on disk.
+        // A `snapshot-taken` response asks the leader for the next snapshot chunk. Delay it while more than 4 MiB of received chunks are waiting to
+        // be written, so that the leader cannot outpace this node's disk.
         if (effect.message.kind !== 'snapshot-taken') this.#ports.transport.send(effect.to, effect.message);
         else this.#snapshots.whenFewWait(() => this.#ports.transport.send(effect.to, effect.message));
         return;
@@ -292,7 +296,8 @@ export class RaftDriver {
         return;
       case 'store-snapshot':
         this.#snapshots.receive(effect, () => {
-          // Keep the stored snapshot until the protocol has decided whether the application should restore it.
+          // Prevent another incoming snapshot from replacing this one on disk. The hold is released after the next protocol step, which decides
+          // whether the application must restore this snapshot.
           this.#snapshots.hold();
           this.#stored(effect.snapshot, 'leader');
         });

@@ -4,19 +4,20 @@ import type { State } from './protocol/state.ts';
 import { termAt } from './protocol/step-context.ts';
 
 /**
- * The maximum number of times that election timeouts are doubled. The limit is low because elections also fail while a majority is down, and a leader
- * must be elected quickly once those nodes return.
+ * The maximum number of times that election timeouts are doubled. Elections also fail while a majority is down, which drives the timeouts to this
+ * limit. It is kept low so that a leader is elected quickly once those nodes return.
  */
 const mostDoublings = 4;
 /** How long a leader must remain stable before the backed-off election timeouts are halved again, as a multiple of the maximum election timeout. */
 const provenTimeouts = 20;
 
 /**
- * Backs off election timeouts when the nodes are too slow to finish an election in time. Otherwise each election would be interrupted by the next.
- * Timeouts double after each failed election. They are halved when a leader commits its first entry, and then periodically while it remains leader.
+ * Lengthens election timeouts when the nodes are too slow to finish an election in time. Otherwise each election would be interrupted by the next.
  *
- * An election counts as successful if this node hears from the winner in time. If that leader later disappears, it has crashed or been partitioned,
- * and longer timeouts would not help.
+ * Timeouts double after each failed election. An election has failed if this node does not hear from a winner before its election timeout. A winner
+ * that is heard in time and later disappears does not count as a failure: it has crashed or been partitioned, and longer timeouts would not help.
+ *
+ * Timeouts are halved when a leader commits its first entry, and then periodically while it remains leader.
  */
 export class ElectionBackoff {
   readonly #clock: Clock;
@@ -42,8 +43,8 @@ export class ElectionBackoff {
     const lastTerm = termAt(recovered, recovered.log.last);
     this.#term = recovered.term;
     this.#leader = lastTerm === recovered.term ? 'committed' : 'none';
-    // A term with no log entry indicates a failed election. Count all such terms as a single failure, because this node may have been down for most
-    // of them.
+    // Estimate the backoff after a restart. Terms that passed without adding a log entry suggest failed elections. Double the timeouts at most once
+    // for them, because this node may simply have been down for most of those terms.
     this.#doublings = recovered.term > lastTerm + 1 ? 1 : 0;
   }
 
@@ -54,7 +55,8 @@ export class ElectionBackoff {
     this.#hear(state);
     if (termAt(state, state.commitIndex) !== state.term) return;
     if (this.#leader !== 'committed') {
-      // Halve the timeouts only once, because a successful election does not prove that even shorter timeouts would suffice.
+      // This term's leader has committed its first entry, so undo one doubling. Do not reset the backoff entirely: an election that succeeded with
+      // long timeouts might still fail with the original ones.
       this.#doublings = Math.max(0, this.#doublings - 1);
       this.#leader = 'committed';
       this.#sinceMs = nowMs(this.#clock);
@@ -66,7 +68,8 @@ export class ElectionBackoff {
 
   /** Returns the multiplier for an election timeout that starts now. */
   factor({ role }: State): number {
-    // A pre-candidate does not disrupt elections, so its timeout needs no backoff.
+    // Skip the backoff in two cases. A pre-candidate that times out only asks for prevotes again, which interrupts no election. A follower that heard
+    // from its leader in time has no slow election to wait for.
     const isShort = role.name === 'pre-candidate' || (role.name === 'follower' && this.#leader === 'heard');
     return isShort ? 1 : 1 << this.#doublings;
   }

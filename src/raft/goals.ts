@@ -8,7 +8,10 @@ import { leaderOf, type State } from './protocol/state.ts';
  */
 export interface Goal {
   readonly isReached: (state: State) => boolean;
-  /** Whether the change is unfinished but could still be completed by a later leader. */
+  /**
+   * Whether this node's state shows a change still in progress, such as an uncommitted or joint configuration. A later leader may complete such a
+   * change even if the request failed.
+   */
   readonly isOpen: (state: State) => boolean;
   /** Whether a successful response is enough to prove that the change happened. If not, this node must also observe the change in its own state. */
   readonly isProvedByAnswer: boolean;

@@ -3,20 +3,26 @@ import { leaderOf, type State } from './protocol/state.ts';
 import type { Pause } from './retry.ts';
 import { Waiters } from './waiters.ts';
 
-/** The number of waiting requests to retry every 50 ms while the leader status is unchanged. If one of them succeeds, all the others are retried. */
+/**
+ * The number of held-back requests that are retried every 50 ms to probe whether the known leader is ready to serve. If one of them succeeds, all the
+ * others are retried.
+ */
 const probes = 10;
 const probeEveryMs = 50;
 
 /**
- * Holds back requests that found no leader to serve them. They are all retried when this node learns of a new leader or becomes ready to serve
- * requests as leader. A node is not notified when a remote leader becomes ready, so while it knows of a leader, it retries a few requests at short
- * intervals as probes.
+ * Holds back requests that found no leader to serve them. All of them are retried when this node learns of a new leader, or becomes ready to serve as
+ * leader itself.
+ *
+ * A leader on another node may be known but not ready yet, for example during a leadership transfer. Nothing tells this node when it becomes ready,
+ * so a few requests are retried at short intervals to find out.
  */
 export class LeaderWait implements Pause {
   readonly #clock: Clock;
   readonly #waiters: Waiters;
   /**
-   * Incremented whenever the leader status changes. A request compares the value before and after an attempt to detect changes during the attempt.
+   * Counts the events that justify a retry: a new leader, a new term, or this node becoming ready to serve as leader. If the count changed during a
+   * request's failed attempt, the request is retried without waiting.
    */
   #news = 0;
   #isLed = false;

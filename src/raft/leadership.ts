@@ -72,8 +72,10 @@ export class LeaderWork {
   }
 
   /**
-   * Calls `work` once each time this node becomes leader, but never before the previous call has finished. `catchUp` waits until this node has
-   * applied everything committed by earlier leaders. Resolves when the node stops, and rejects if `work` throws while this node is the leader.
+   * Calls `work` once each time this node becomes leader. Calls never overlap. Before each one, it awaits `catchUp`, which must resolve once this
+   * node has applied everything committed by earlier leaders.
+   *
+   * The returned promise resolves when the node stops. It rejects if `work` throws while this node is still the leader.
    */
   async run(
     catchUp: () => Promise<unknown>,

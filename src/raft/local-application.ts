@@ -27,11 +27,14 @@ export class LocalApplication<Result> implements Application {
   /** The highest position passed to `trim`. The user no longer needs the messages up to this position. Used only when there is no state machine. */
   #trimmedPosition = 0;
   #ended: RaftError | null = null;
-  /** The pending `resultOf` calls, oldest first. `after` is this node's position when the call began. */
+  /**
+   * The broadcasts whose callers are waiting for the state machine's result, oldest first. `after` is the position of the last applied message when
+   * the broadcast began.
+   */
   readonly #calls = new Set<{ readonly after: number }>();
   /**
-   * The state machine's results, keyed by message position. All results since the start of the oldest pending `resultOf` call are kept, because a
-   * message may be applied before its caller learns its position.
+   * The state machine's results, keyed by message position. A message may be applied before its caller learns its position, so it is not yet known
+   * which results will be needed. Every result is therefore kept, back to the start of the oldest call that is still waiting.
    */
   readonly #results = new Map<number, Result>();
 
@@ -83,7 +86,8 @@ export class LocalApplication<Result> implements Application {
   }
 
   snapshot(): Uint8Array | AsyncIterable<Uint8Array> | null {
-    // A snapshot cannot be taken while the state machine's own storage is ahead of the messages that this node has delivered.
+    // After a restart, the state machine's own storage may already contain messages that this node has not delivered again yet. A snapshot would then
+    // hold a later state than its position claims, so none is taken.
     if (this.position < this.#stored.position) return null;
     return this.#machine?.snapshot(this.position) ?? this.#emptyOnceTrimmed(this.position);
   }
@@ -99,8 +103,8 @@ export class LocalApplication<Result> implements Application {
   }
 
   /**
-   * Yields an empty snapshot for a node that has no state machine and keeps its state in the user's own database. Waits until the user has called
-   * `trim` up to `position`, because the snapshot replaces that part of the log.
+   * Yields an empty snapshot, which lets a node without a state machine compact its log. The real state is in the user's own database. Compaction
+   * discards the messages up to `position`, so this first waits until the user has released them by calling `trim`.
    */
   async *#emptyOnceTrimmed(position: number): AsyncGenerator<Uint8Array> {
     await this.#waiters.until(() => this.#trimmedPosition >= position || null);

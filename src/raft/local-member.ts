@@ -32,7 +32,7 @@ export interface MemberPort {
   start(begin: () => void): Promise<void>;
   /** Throws `stopped` if the node is not running. */
   running(): void;
-  /** Sends a request to the leader, retrying while there is none. See `retried`. */
+  /** Sends a request to the leader. If there is no leader, retries until the request's timeout expires. See `retried` for the retry rules. */
   ask(request: Request, options: RequestOptions): Promise<Place>;
   /** Resolves once the application has received every message that was committed on any node before this call. */
   read(timeoutMs: number): Promise<Place>;
@@ -226,7 +226,8 @@ export class LocalMember implements MemberPort {
   async #close(): Promise<void> {
     const driver = this.#driver;
     if (driver !== null) await promised<void>(this.#ports.clock, (done) => driver.stop(done));
-    // `start` notices the stop and unlocks the directory. It reports its own errors.
+    // There is no driver to stop yet, so wait for any `start` call in progress. That call sees that the node was stopped and unlocks the directory.
+    // Its error goes to its own caller, so ignore it here.
     else await this.#starting?.catch(() => {});
   }
 

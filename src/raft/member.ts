@@ -18,8 +18,10 @@ import { PeerTransport } from './transport/peer-transport.ts';
 export const defaultBytes = 64 * 1024 * 1024;
 
 /**
- * A node's limits. Tests lower them so that a light load can reach them. `maxSessions` must be the same on all nodes and must never change, because
- * it determines which messages are delivered.
+ * A node's limits. Tests lower them so that a light load can reach them.
+ *
+ * `maxSessions` must be the same on all nodes and must never change. It decides when a session is evicted, and an evicted session's messages are not
+ * delivered. Nodes with different values would therefore deliver different messages.
  */
 export interface NodeLimits
   extends Pick<
@@ -37,7 +39,8 @@ export interface NodeLimits
 
 const defaultLimits: NodeLimits = {
   maxEntriesPerMessage: 512,
-  // All in-flight messages to a peer must fit in its send queue at the same time. See `maxWaitingBytes`.
+  // `maxInflightMessages` messages of this size must fit in a peer's send queue at the same time. The queue holds `maxWaitingBytes` and drops
+  // anything beyond that.
   maxBytesPerMessage: 256 * 1024,
   maxInflightMessages: 16,
   maxUncommittedBytes: 2 * defaultBytes,
@@ -57,8 +60,10 @@ export interface RaftPorts {
   /** Creates an observer for all steps and messages. Called once. `boot` is the node's boot number, starting at 1. */
   readonly trace?: (boot: number) => DriverTrace;
   /**
-   * Observes user broadcasts and reads on this node. Called at the start of each one with the message, or with null for a read. The returned function
-   * is called on completion with the outcome and the position of the last message applied on this node.
+   * Observes the user's broadcasts and reads on this node. Called when each one starts, with the message for a broadcast or null for a read.
+   *
+   * It returns a callback, which is called when that request completes. The callback receives the outcome and the position of the last message
+   * applied on this node.
    */
   readonly asked?: (message: Asked | null) => (told: Told, applied: number) => void;
   /** Overrides the protocol's step function. Tests use this to plant a bug. */
@@ -166,8 +171,8 @@ function protocolConfig(
 }
 
 /**
- * Returns the stored members with their addresses updated from `told`. Only addresses can change this way, so the set of members that forms a
- * majority is unaffected.
+ * Returns the stored members, with each address replaced by the one in `told` (the `peers` option), if any. No member is added or removed, so editing
+ * `peers` cannot change which nodes form a majority.
  */
 function relocated(members: Configuration, told: Configuration): Configuration {
   return members.map(({ id, address, standing }) => ({
@@ -185,9 +190,11 @@ export function votersAt(addresses: Readonly<Record<NodeId, string>>): Configura
 }
 
 /**
- * Returns an operator notice if the `peers` option is out of date, and null otherwise. `told` holds the members listed in `peers`. They are out of
- * date if they match neither `founders` (the members stored on first start) nor `inForce` (the current members). For a joining node, `told` and
- * `founders` are empty.
+ * Returns a notice for the operator if the `peers` option matches neither the initial members nor the current ones, and null otherwise.
+ *
+ * - `told`: the members listed in `peers`, or none if `join` is set.
+ * - `founders`: the members stored at this node's first start, or none if it joined an existing cluster.
+ * - `inForce`: the current members.
  */
 export function differenceOfMembers(
   told: Configuration,

@@ -10,8 +10,8 @@ export type NoticeCode =
   | 'other-cluster'
   | 'wrong-node'
   /**
-   * A connection sent no greeting (`no-greeting`), sent invalid data (`bad-connection`), or was closed to stay within the connection limit
-   * (`too-many-connections`).
+   * A connection was closed because the other side did not identify itself (`no-greeting`) or sent invalid data (`bad-connection`), or because there
+   * were too many connections (`too-many-connections`).
    */
   | 'no-greeting'
   | 'bad-connection'
@@ -22,7 +22,7 @@ export type NoticeCode =
   | 'former-member'
   /** A member is using a different directory than before, so it may have lost its data. */
   | 'other-directory'
-  /** This node's directory is a copy or an old backup: another member has already seen a later start of this node. */
+  /** This node's directory is a copy or an old backup. It has no record of a later start of this node, which another member remembers. */
   | 'old-directory'
   /** A delayed connection arrived from a peer's previous process, which has since exited. */
   | 'earlier-life'
@@ -50,7 +50,9 @@ export type NoticeCode =
   /** At startup, `peers` differed from the stored members. */
   | 'other-members';
 
-/** The reason this node rejects an incoming connection. `who` describes the connecting node and completes the sentence "refused ...". */
+/**
+ * The reason this node rejects an incoming connection. `who` describes the connecting node. It is inserted after the word "refused" in the notice.
+ */
 export interface Refusal {
   readonly code: NoticeCode;
   readonly who: string;
@@ -62,12 +64,15 @@ export type Tell = (what: string, code: NoticeCode, count: number) => void;
 /** The number of recent notices that this node remembers in order to suppress duplicates. */
 const maxNotices = 64;
 /**
- * The rate-limiting window, in milliseconds, for notices that outsiders can trigger. After one is reported, further notices with the same code are
- * only counted until the window ends.
+ * The rate-limiting window, in milliseconds, for notices that anyone who can connect to this node can trigger. After one is reported, further notices
+ * with the same code are suppressed until the window ends. The next report includes their count.
  */
 const countingMs = 60_000;
 
-/** The codes of notices that outsiders can trigger without limit, for example by using a new name each time. */
+/**
+ * The codes of notices that anyone who can connect to this node can trigger. Suppressing identical notices is not enough for these, because the
+ * sender can vary the text, for example by using a new name each time. They are rate-limited by code instead.
+ */
 const causedByOutsiders: readonly NoticeCode[] = [
   'unknown-node',
   'other-cluster',

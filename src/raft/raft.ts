@@ -69,8 +69,8 @@ export class Raft<Result = unknown> {
       ...callbacks,
       leaderChanged: (change) => {
         callbacks.leaderChanged(change);
-        // Abort signals in a microtask, because aborting runs user callbacks, which must not run inside a protocol step. The microtask still runs
-        // before any request fails because of the leader change.
+        // A leader change may abort the `whileLeading` signal, which runs the user's abort listeners. User code must not run inside a protocol step,
+        // so defer this to a microtask. The signal is still aborted before any request fails because of the leader change.
         void this.#clock.promise<null>((resolve) => resolve(null)).then(() => this.#work.changed(change));
       },
       dropped: (index) => this.#application.deliveries.dropUpTo(index),
@@ -161,7 +161,7 @@ export class Raft<Result = unknown> {
 
   /** Opens a session. Its messages are delivered exactly once, even though they are resent after a timeout. */
   async openSession(timeoutMs?: number): Promise<Session<Result>> {
-    // A retry may open a second session. That session is never used, so it expires before the others.
+    // This request is safe to retry. At worst, a retry opens an extra session. Nobody uses that session, so it is evicted before the active ones.
     const { index } = await this.#request({ type: 'open-session' }, timeoutMs, { isIdempotent: true });
     return new Session(index, {
       clock: this.#clock,
@@ -306,7 +306,8 @@ export class Raft<Result = unknown> {
     const { handOver = true } = checkStopOptions(options);
     const [, longestMs] = this.#settings.timing.electionTimeoutMs;
     const work = handOver ? this.#work.finish(longestMs) : null;
-    // Skip the `await` if no work is running, so that requests are rejected as soon as `stop` is called.
+    // Do not `await` unless `whileLeading` work is running. Even `await null` would yield, and a request made right after the call to `stop` would be
+    // accepted instead of rejected.
     if (work !== null) await work;
     await this.#member.stop(handOver);
   }

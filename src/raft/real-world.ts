@@ -6,8 +6,10 @@ import { tcpNetwork } from '../base/real/network.ts';
 import { tlsNetwork } from '../base/real/tls-network.ts';
 
 /**
- * Returns this machine's real clock, disk and network, along with `path` made absolute. `secured` is the network if it uses TLS. `locate` makes other
- * paths absolute.
+ * Returns the ports for running a node on this machine: the real clock, disk and network. The result also includes:
+ * - `directory`: `path` as an absolute path.
+ * - `secured`: the TLS network, or null without TLS.
+ * - `locate`: a function that makes any other path absolute.
  */
 export function realWorld(tls: TlsOptions | null, path: string) {
   const secured = tls === null ? null : tlsNetwork(tls);

@@ -290,8 +290,8 @@ function contentOf({ snapshot, entries }: CopiedState, founders: Configuration):
 }
 
 /**
- * Rewrites a log entry for the new cluster. Replaces the log ID, and replaces the old members with the new one, because elections would otherwise
- * need the old members' votes.
+ * Rewrites a log entry for the new cluster. The log's first entry gets the new log ID. A configuration entry gets the new node as its only member,
+ * because that node could not win an election if it needed the old members' votes. Other entries are unchanged.
  */
 function renewed(entry: Entry, alone: Configuration, logId: number): Entry {
   if (entry.kind === 'beginning') return { ...entry, logId };

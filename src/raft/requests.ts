@@ -23,7 +23,7 @@ export interface RequestsPorts {
   readonly troubles: () => readonly Trouble[];
 }
 
-/** How often this node checks whether a later leader has completed a change, in milliseconds. */
+/** The interval, in milliseconds, at which this node checks whether a cluster change has taken effect after the response to it was lost. */
 const lookEveryMs = 50;
 /** The error codes that a request fails with when there is no leader. */
 const withoutLeader = ['no-leader', 'leadership-lost'];
@@ -73,8 +73,11 @@ export class Requests {
   }
 
   /**
-   * Requests a change by calling `ask`, and resolves once this node observes the change, even if the response is lost. If the change appears to be in
-   * place already, this also waits for the response, because the node's state may be stale.
+   * Requests a cluster change by calling `ask`. Resolves as soon as this node's own state shows the change, without waiting for the response, which
+   * may be lost.
+   *
+   * If the state showed the desired result even before the request, that proves nothing, because the state may be stale. In that case, this waits for
+   * a successful response.
    */
   async reach(goal: Goal, timeoutMs: number, ask: () => Promise<unknown>): Promise<void> {
     let answer: 'none' | 'done' | { readonly error: unknown } = 'none';
@@ -103,8 +106,11 @@ export class Requests {
   }
 
   /**
-   * Like `ask`, but for a cluster change. If the response is lost, this node catches up with the cluster and checks its own state for the change. It
-   * keeps checking as long as a later leader could still complete the change.
+   * Sends a request for a cluster change, such as a new membership. If the request ends with an unknown outcome, this node performs a linearizable
+   * read and then looks for the change in its own state:
+   * - If the change is complete, the call succeeds.
+   * - If a later leader could still complete it, the node looks again, until the timeout expires.
+   * - Otherwise, the call rejects with the original error.
    */
   async askFor(goal: Goal, request: Request, options: RequestOptions): Promise<void> {
     const { clock } = this.#ports;
@@ -136,14 +142,17 @@ export class Requests {
   }
 
   async #retried(options: RequestOptions, attempt: (leftMs: number) => Promise<Place>): Promise<Place> {
-    // `driver` throws if the node is not running.
+    // Fail immediately if the node is not running. The call is made only because it throws in that case.
     this.#ports.driver();
     return await retried(this.#ports.clock, this.#leaders, options, (leftMs) =>
       this.#counted(() => attempt(leftMs).catch((error: unknown) => this.#explain(error))),
     ).catch((error: unknown) => this.#blame(error));
   }
 
-  /** Sends a request once. If the response to a stamped message is lost, the local state may still prove that the message was delivered. */
+  /**
+   * Makes one attempt at a request. If the attempt fails for a session message, this node looks up the message's sequence number in its own copy of
+   * the session. If the message was delivered after all, the attempt succeeds with that position.
+   */
   async #attempt(request: Request, leftMs: number): Promise<Place> {
     const { clock, driver } = this.#ports;
     try {
@@ -158,8 +167,8 @@ export class Requests {
   }
 
   /**
-   * Rethrows a request's error, or throws a more specific one if the other members reject this node. In that case the request is not retried, because
-   * this node will never find a leader.
+   * Rethrows the error from a failed attempt. If the attempt found no leader and the other members permanently refuse this node, throws an error that
+   * explains the refusal instead. That error is not retried, because this node will never find a leader.
    */
   #explain(error: unknown): never {
     const exclusion = this.#ports.exclusion();

@@ -6,11 +6,20 @@ const transient = ['no-leader', 'not-leader', 'leadership-lost', 'transferring',
 
 /** Holds back requests that found no leader until a retry might succeed. */
 export interface Pause {
-  /** Returns a marker for the current moment. A request calls this before each attempt and passes the marker to `after`. */
+  /**
+   * Returns a counter that increases whenever the leader status changes, for example after an election. A request reads it before each attempt and
+   * passes it to `after`, so that a change during the attempt is not missed.
+   */
   mark(): number;
-  /** Resolves once the leader status has changed since `mark`, meaning that a retry might succeed. Also resolves when the timeout expires. */
+  /**
+   * Resolves when a retry might succeed, for example because a new leader has been elected since `mark` was read. Also resolves when the timeout
+   * expires.
+   */
   after(mark: number, timeoutMs: number): Promise<void>;
-  /** Called when a held-back request succeeds. */
+  /**
+   * Reports that a retried request has succeeded. The cluster is evidently serving requests again, so all other waiting requests are retried
+   * immediately.
+   */
   served(): void;
 }
 
@@ -49,7 +58,8 @@ export async function retried<T>(
       if (!(error instanceof RaftError)) throw error;
       const isSilent = isIdempotent && error.code === 'timeout';
       if (isSilent) mostMs *= 2;
-      // An earlier attempt may have taken effect even if this one did not.
+      // Give up on an error that is not worth retrying. If an earlier attempt may have taken effect, mark the error as indefinite, even if this
+      // attempt had no effect.
       if (!isSilent && !transient.includes(error.code)) {
         throw uncertain ? error.indefinite() : error;
       }
@@ -58,7 +68,7 @@ export async function retried<T>(
       hasWaited = true;
       const leftMs = endMs - nowMs(clock);
       if (!isSilent && leftMs > 0) await pause.after(mark, leftMs);
-      // If the process was paused, the deadline may have passed by the time it resumes.
+      // Check the deadline again after waiting. It may have passed even if the wait ended early, for example because the process was suspended.
       if (nowMs(clock) >= endMs) throw uncertain ? timeoutAfter(timeoutMs, error) : error;
     }
   }

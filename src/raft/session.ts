@@ -96,8 +96,8 @@ export class Session<Result = unknown> {
   }
 
   /**
-   * Returns the lowest sequence number whose outcome is unknown, or the next sequence number if there is none. The cluster remembers 100 messages
-   * starting at this number.
+   * Returns the lowest sequence number whose outcome is unknown, or the next sequence number if there is none. The cluster detects duplicates only
+   * within a window of 100 sequence numbers, so the session must not get 100 or more ahead of this one.
    */
   #oldest(): number {
     const [first = this.#last + 1] = this.#open;
@@ -142,7 +142,10 @@ export class SessionMessage {
     return await this.#underWay;
   }
 
-  /** Releases the message's slot in the session. The message cannot be broadcast again, but an earlier broadcast may still take effect. */
+  /**
+   * Abandons the message, so that it no longer counts toward the session's limit of 100 unanswered messages. The message cannot be broadcast again,
+   * but an earlier broadcast may still take effect.
+   */
   giveUp(): void {
     this.#givenUp = true;
     if (this.#sequence !== null) this.#session.release(this.#sequence);
@@ -162,7 +165,7 @@ export class SessionMessage {
     try {
       this.#position = await this.#session.send(this.#sequence, leftMs);
     } catch (error) {
-      // Errors in `finalCodes` are permanent, so a retry would get the same response.
+      // Abandon the message if its session has expired or the cluster no longer tracks its sequence number. Every retry would fail in the same way.
       if (error instanceof RaftError && finalCodes.includes(error.code)) this.giveUp();
       throw error;
     }

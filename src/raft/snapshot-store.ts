@@ -34,11 +34,17 @@ export class SnapshotStore {
   /** The last snapshot chunk sent to each follower: its end offset, its maximum size, and when it was sent. */
   readonly #sent = new Map<NodeId, { readonly end: number; readonly maxBytes: number; readonly atMs: number }>();
   #receiving = false;
-  /** The callbacks passed to `whenFewWait`, to be called once enough received chunks have been stored. */
+  /**
+   * Callbacks that are waiting for the backlog of received but unstored snapshot chunks to drop to 4 MiB or less. The node delays its
+   * acknowledgements this way, so that the leader cannot outpace the disk.
+   */
   readonly #whenFewWait: (() => void)[] = [];
   #saving = false;
   #times: SnapshotTimes = { count: 0, lastMs: 0 };
-  /** The number of `hold` calls not yet matched by a `release`. While this is nonzero, a received snapshot must not replace the stored ones. */
+  /**
+   * The number of `hold` calls not yet matched by a `release`. While this is nonzero, a stored snapshot is still in use. No received snapshot is
+   * completed in the meantime, because that deletes older ones.
+   */
   #holds = 0;
 
   constructor(storage: Storage, clock: Clock, failed: (error: ChaosError) => void) {
@@ -90,7 +96,8 @@ export class SnapshotStore {
     };
     for await (const given of state) {
       for (let at = 0; at < given.length; ) {
-        // Write a full chunk only when more data follows. Otherwise it is the last chunk and must be marked as such.
+        // A full buffer is written only here, once more data is known to follow. If the data ends exactly at a chunk boundary, the buffer is instead
+        // written after the loop, flagged as the last chunk.
         if (length === pieceBytes) {
           const startedMs = nowMs(this.#clock);
           await save(false);
@@ -130,7 +137,8 @@ export class SnapshotStore {
 
   #receiveNext(): void {
     const [next] = this.#received;
-    // The last chunk completes a snapshot, which then replaces the stored ones. It must therefore wait while `hold` is protecting them.
+    // Storing a snapshot's last chunk completes that snapshot and deletes older ones. So the last chunk waits while a stored snapshot is still in use
+    // (see `hold`).
     const isReady = next !== undefined && !(next.piece.last && this.#holds > 0);
     this.#receiving = isReady;
     if (!isReady) return;
@@ -178,7 +186,10 @@ export class SnapshotStore {
     return [...this.#sent.values()].some(({ atMs }) => now - atMs < sendingMs);
   }
 
-  /** Prevents received snapshots from replacing the stored ones. Each call must be matched by a call to `release`. */
+  /**
+   * Protects the stored snapshots while one is in use, for example while the application restores it. Until the matching call to `release`, no
+   * snapshot from the leader is completed, because that deletes older ones.
+   */
   hold(): void {
     this.#holds++;
   }

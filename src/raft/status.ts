@@ -34,8 +34,8 @@ export interface RaftStatus {
   /** The members of the latest configuration in this node's log. A configuration takes effect even before it is committed. */
   readonly members: readonly MemberStatus[];
   /**
-   * The `clientAddress` of each member that has one, keyed by name. This node learns a member's address when that member connects to it, which the
-   * leader always does.
+   * The `clientAddress` of each member, keyed by name. A member announces its address when it connects to this node, so members that have not
+   * connected or have no such address are missing. The leader connects to every member.
    */
   readonly clientAddresses: Readonly<Record<NodeId, string>>;
   /** Whether this node knows that the configuration in `members` is committed. If not, another leader may still overwrite it. */
@@ -56,9 +56,10 @@ export interface MemberStatus {
 
 export interface ChangeStatus {
   /**
-   * - `catching-up`: the new voters are catching up on the log, and only the old voters decide.
-   * - `joint`: decisions require separate majorities of the old and the new voters.
-   * - `settling`: the new voters decide alone, but their configuration is not committed yet.
+   * The stage of the membership change:
+   * - `catching-up`: the new voters are catching up on the log. Elections and commits need only a majority of the old voters.
+   * - `joint`: elections and commits need separate majorities of the old and the new voters.
+   * - `settling`: a majority of the new voters is enough, but the final configuration is not committed yet.
    *
    * Only the leader that received the request reports `catching-up` and `settling`.
    */
@@ -113,7 +114,7 @@ export function statusOf(
     change: changeOf(state),
     transferringTo: role.name === 'leader' ? (role.transfer?.to ?? null) : null,
     followers: role.name === 'leader' ? followersOf(state, role.progress) : null,
-    // These fields must not come first, or V8 would create a new hidden class for each status object.
+    // Keep this spread last. If the object literal began with it, V8 would create a new hidden class for every status object, which is slow.
     ...surroundings,
   };
 }

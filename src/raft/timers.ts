@@ -24,7 +24,8 @@ const lateMs = 10;
 /**
  * A node's election and heartbeat timers.
  *
- * A timer that fires late is rearmed once for 1 ms, so that messages that arrived during the delay are handled first.
+ * If a timer fires late because the process was busy or paused, it waits one more millisecond before it acts. This lets the node first handle the
+ * messages that arrived in the meantime, such as a heartbeat that makes an election unnecessary.
  */
 export class Timers {
   readonly #clock: Clock;

@@ -9,11 +9,11 @@ import { transactionWords } from './micro-operations.ts';
 import { faultId } from './timeline.ts';
 
 /**
- * Why an operation is highlighted:
- * - `impossible`: it fits into no valid order.
- * - `source`: it wrote the value that was read.
+ * An operation's role in the diagram of a linearizability violation:
+ * - `impossible`: no valid order of operations can explain its result.
+ * - `source`: it wrote the value that the impossible read returned.
  * - `newer`: it overwrote that value before the read.
- * - `other`: it is not highlighted.
+ * - `other`: it is shown only for context and is not highlighted.
  */
 type Role = 'impossible' | 'source' | 'newer' | 'other';
 
@@ -28,15 +28,15 @@ interface Shown {
   readonly pair: Pair;
   readonly role: Role;
   /**
-   * The operation's number in the longest order that explains the results, and the state after the operation. Null if the operation is not part of
-   * that order.
+   * The operation's one-based position in the longest valid linearization that the checker found, and the object's state after it. Null if the
+   * operation is not part of that linearization.
    */
   readonly step: { readonly number: number; readonly state: string } | null;
 }
 
 /**
- * Draws a linearizability violation, with one lane of operations per client and the faults that were active at the time. Operations are numbered
- * according to the longest order that explains the results. Returns null for other anomalies.
+ * Draws a linearizability violation, with one lane of operations per client and the faults that were active at the time. The numbers on the
+ * operations show the longest valid linearization that the checker found before it got stuck. Returns null for other anomalies.
  *
  * The diagram is an HTML table, so that its columns resize to fit their text.
  */
@@ -52,8 +52,8 @@ ${faultRows(faults, shown, axis)}${lanesOf(shown, axis).map((lane) => laneRow(la
 }
 
 /**
- * The longest valid order of operations, as recorded by the checker in an anomaly's details (`ToldOrder`). The values may be malformed if the run's
- * files were modified.
+ * The longest valid linearization that the checker found, as read back from an anomaly's details. It mirrors the checker's `ToldOrder` type, but its
+ * values are not trusted, because the run's files may have been edited.
  */
 interface FoundOrder {
   readonly earlier: number;

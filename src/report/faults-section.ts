@@ -8,7 +8,10 @@ import type { Judged, RunData } from './input.ts';
 import { systemMap } from './system-map.ts';
 import { type Band, surroundings, type Timeline } from './timeline.ts';
 
-/** Draws the system, lists the faults with evidence that they took effect, and names the kinds of target that were never hit. */
+/**
+ * Renders the report's Faults section: a map of the nodes and their connections, and a table of the faults with evidence that each took effect. It
+ * ends with a list of what the run never tried, such as kinds of target that no fault hit.
+ */
 export function faultsSection(run: RunData, timeline: Timeline): Html {
   const { neverHit = [] } = run.results;
   const rows = timeline.bands.map((band) => faultRow(band, timeline.endNs));

@@ -4,7 +4,7 @@ import type { Validity } from '../checker/verdict.ts';
 import { withoutBigints } from '../history/json.ts';
 import type { DeliveriesValue } from '../history/operation.ts';
 
-/** Returns the verdict as a word. INVALID is in capitals because not everyone can distinguish the colours. */
+/** Returns the verdict as a word. INVALID is in capitals so that a failure stands out even to readers who cannot tell the verdict colours apart. */
 export function verdictWord(valid: Validity): string {
   if (valid === 'unknown') return 'unknown';
   return valid ? 'valid' : 'INVALID';

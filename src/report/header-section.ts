@@ -55,8 +55,8 @@ ${commandToCopy('command', 'again', test.command)}
 }
 
 /**
- * Lists each checker that could not judge the run, with its reason. Returns null if the overall verdict is unknown, because the summary already names
- * those checkers.
+ * Lists the checkers that could not judge the run, each with its reason. If the overall verdict is unknown, the summary sentence already names those
+ * checkers, so this returns null to avoid repeating them.
  */
 function notJudged(results: Results): Part {
   if (results.valid === 'unknown') return null;

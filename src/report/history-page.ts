@@ -10,7 +10,7 @@ import type { JudgedHistory } from './input.ts';
 import { clientCount, clientOperations } from './outcomes.ts';
 import { operationsSection } from './page.ts';
 
-/** Renders the `check --report` page for a history that was not recorded by `run`. */
+/** Renders the page that `raft-chaos check --report` writes for an imported history, meaning one that `raft-chaos run` did not record. */
 export function renderHistoryReport(input: JudgedHistory): string {
   const { name, format, command, results, operations, warnings } = input;
   const pairs = clientOperations(operations);

@@ -11,7 +11,7 @@ export interface Judged {
   readonly operations: readonly Operation[];
 }
 
-/** A history that was not recorded by `run`. */
+/** A checked history that was imported from a file rather than recorded by `raft-chaos run`. */
 export interface JudgedHistory extends Judged {
   readonly name: string;
   readonly format: string;
@@ -23,7 +23,9 @@ export interface JudgedHistory extends Judged {
 /** A run as stored in its folder. */
 export interface RunData extends Judged {
   readonly test: TestRecord;
-  /** The observer provided by the module that defines the user's system. Undefined if that module is not loaded. */
+  /**
+   * The system's observer, which interprets its nodes' traces. It comes from the user's system module, and is undefined if that module is not loaded.
+   */
   readonly observer?: SystemObserver | undefined;
 }
 

@@ -6,7 +6,10 @@ export interface Piece {
   readonly term: number | null;
   readonly fromNs: number;
   readonly toNs: number;
-  /** The number of role and term changes in this period. Only `mixed` periods have more than one. */
+  /**
+   * The number of role or term changes that this period represents. It is 1, except in a `mixed` period, which merges several periods that are too
+   * short to draw separately.
+   */
   readonly changes: number;
 }
 
@@ -33,7 +36,10 @@ export interface Election {
 
 /** The shortest period that is drawn separately, as a fraction of the time axis. Shorter periods are merged into one `mixed` period. */
 const finest = 1 / 800;
-/** The maximum length of a `mixed` period, as a fraction of the time axis. A longer period would obscure when the changes happened. */
+/**
+ * The length at which a `mixed` period (a series of merged short periods) stops growing and a new one begins, as a fraction of the time axis. One
+ * long bar would hide when the role changes happened.
+ */
 const longestMixed = 1 / 60;
 const commitSlices = 400;
 
@@ -76,8 +82,8 @@ function lasts(piece: Piece): number {
 }
 
 /**
- * Returns the periods in which a node was silent, that is, between stopping and its next start. If messages are traced, gaps in the trace also count,
- * because a running node is always sending or receiving messages.
+ * Returns the periods in which a node showed no sign of life. A gap in its trace always counts if it ends with a restart. Other gaps count only if
+ * the trace records messages, because a running node would then be logging constantly.
  */
 export function silentStretches(trace: NodeTrace, offsetNs: number, endNs: number): Stretch[] {
   const talks = trace.sent + trace.received > 0;

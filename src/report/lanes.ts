@@ -115,7 +115,10 @@ function roleBar(node: string, piece: Piece, endNs: number): Html {
 `;
 }
 
-/** Labels a bar with the node's term. The label stops where the bar becomes hatched, because text is illegible on the hatching. */
+/**
+ * Labels a role bar with the node's term. If the node was silent for part of that time, that part of the bar is hatched. The label must fit before
+ * it, because text is illegible on the hatching.
+ */
 function termLabel(piece: Piece, silences: readonly Stretch[], endNs: number): Part {
   const { role, term, fromNs, toNs } = piece;
   if (role === 'mixed' || term === null) return null;
@@ -161,7 +164,10 @@ function roleWords(piece: Piece): string {
   }
 }
 
-/** Draws the commit index as a line, using the same scale for all nodes. An isolated node's line stays flat and then jumps. */
+/**
+ * Draws a node's commit index as a line, using the same scale for all nodes. This makes a partitioned node easy to spot: its line stays flat, then
+ * jumps when the node catches up.
+ */
 function commitLine(steps: readonly (readonly [number, number])[], endNs: number, highest: number): Part {
   if (steps.length === 0 || highest === 0) return null;
   const height = (index: number): string => String(Math.round((1 - index / highest) * 1000) / 10);

@@ -23,8 +23,8 @@ export function clientOperations(history: readonly Operation[]): ClientOperation
 }
 
 /**
- * Counts the clients in a history. `client-0#2` counts as the same client as `client-0`, because the parser adds such suffixes when a client's calls
- * overlap (`history/time-order.ts`).
+ * Counts the distinct clients in a history. If a client's calls overlap, the history parser splits it into several processes, such as `client-0` and
+ * `client-0#2` (`history/time-order.ts`). These count as one client.
  */
 export function clientCount(operations: readonly ClientOperation[]): number {
   const names = new Set(operations.map(({ invocation }) => String(invocation.process)));

@@ -67,7 +67,7 @@ export function dataElement<Data extends ReportData | TrendsData | WatchData>(da
 export interface WatchData {
   /** The URL that the page polls for the current state. */
   readonly now: string;
-  /** The version of the run list shown on the page. */
+  /** An opaque token that identifies the run list as it was rendered. If a poll returns a different token, the list on the page is out of date. */
   readonly version: string;
 }
 

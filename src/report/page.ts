@@ -108,7 +108,8 @@ const asked = html`<p>whether each node reported that it leads, and in which ter
 <ul class="legend static"><li class="leader">leads</li><li class="follower">does not lead</li><li class="silent">no answer</li></ul>`;
 
 /**
- * Shown instead of a legend if no node was asked whether it is the leader. Most services have no leader, so their description has no `status` field.
+ * The note shown instead of a legend if no node has reported whether it is the leader. This is common: most services have no leader, so their system
+ * definition has no `status` function to ask with.
  */
 const unasked = html`<p>no node has said whether it leads; the field “status” of the description would ask them</p>`;
 

@@ -54,8 +54,10 @@ export function latencyQuantiles(pairs: readonly ClientOperation[], timeline: Ti
 }
 
 /**
- * Returns a point for each operation, or a sample if there are too many. The sample takes the same fraction from each interval and outcome, spread
- * evenly across the latencies. It always includes the slowest operations and those whose index is in `cited`.
+ * Returns one point per operation for the latency chart, or a sample if there are too many.
+ *
+ * To sample, operations are grouped by time interval and outcome. Each group is sorted by latency, and every nth operation is kept, starting with the
+ * slowest. Operations whose history index is in `cited` are always kept.
  */
 export function latencyScatter(
   pairs: readonly ClientOperation[],

@@ -13,7 +13,10 @@ const charWidth = 7;
 const columnGap = 190;
 /** The width of the left margin, where connections between nodes are drawn as arcs. */
 const arcsWidth = 70;
-/** The spacing between a connection's parallel lines. */
+/**
+ * The gap, in pixels, between the parallel lines of one connection. A connection is drawn with one coloured line for each kind of fault that affected
+ * it.
+ */
 const lineGap = 4;
 
 interface Box {
@@ -73,7 +76,10 @@ function inWords(connections: readonly NodeConnection[]): string {
   return [...peers].map(([from, to]) => `${from} connects to ${[...to].join(', ')}`).join('; ');
 }
 
-/** Maps each link, keyed by its endpoint names, to the effective faults that affected it. */
+/**
+ * Maps each link to the faults that affected it, ignoring faults that did not take effect. A key is either `FROM TO` for one link, or a single node
+ * name for all of that node's links.
+ */
 function hitsOf(bands: readonly Band[], operations: RunData['operations']): ReadonlyMap<string, readonly Band[]> {
   const hits = new Map<string, Band[]>();
   for (const band of bands.filter(({ fault }) => fault.effective)) {

@@ -1,7 +1,10 @@
 import type { Pair } from '../history/operation.ts';
 import { type Html, html } from './html.ts';
 
-/** Draws operations as bars. The axis shows only the order of starts and ends, so even operations that are far apart in time fit on it. */
+/**
+ * Draws operations as bars on a shared axis that is not to scale. Invocations and completions are spaced evenly in the order in which they occurred.
+ * This shows which operations overlapped, even if others are far apart in time.
+ */
 export class TimeBars {
   /** The axis position of each invocation and completion, keyed by history index. */
   readonly #places: ReadonlyMap<number, number>;

@@ -56,7 +56,7 @@ export function anomalyId(at: number): string {
   return `A${at + 1}`;
 }
 
-/** Returns the id of an operation cited by an anomaly. `index` is the operation's invocation index. */
+/** Returns the HTML id of an operation's row in an anomaly's table, such as `A1-42`. `index` is the history index of the operation's invocation. */
 export function operationId(anomaly: string, index: number): string {
   return `${anomaly}-${index}`;
 }
@@ -123,8 +123,8 @@ function placeAnomalies({ operations, results }: RunData): AnomalyMark[] {
 }
 
 /**
- * Returns a padded time range around an anomaly. If the anomaly's operations span most of the run, the range is centred on the first operation
- * instead.
+ * Returns the time range to zoom to for an anomaly: the span of its operations plus a margin. If they span more than half of the run, the range
+ * covers only the time around the first operation.
  */
 export function neighbourhood(mark: AnomalyMark, endNs: number): readonly [number, number] {
   const span = mark.lastNs - mark.firstNs;

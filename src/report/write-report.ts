@@ -71,7 +71,10 @@ async function readTrace(path: string, summary: TraceSummary, mostBytes?: number
   return summary.finish();
 }
 
-/** Reconstructs each node's roles over time from its reports to the controller, for use when a node has no trace. Times are on the run's clock. */
+/**
+ * Builds a substitute trace for each node from the `node-role` events in the history, which record the node's answers to status requests. The report
+ * uses it to draw the roles of nodes that wrote no trace. Times are on the run's clock.
+ */
 export function observedRoles(operations: readonly Operation[], endNs: number): ReadonlyMap<string, NodeTrace> {
   const seen = new Map<string, { readonly time: number; readonly value: NodeRole }[]>();
   for (const { process, type, f, time = 0, value } of operations) {

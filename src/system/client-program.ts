@@ -17,7 +17,7 @@ export function clientProgram<Typed extends object>(
     startingPrograms.add(node);
     const operations = await program.operations().finally(() => startingPrograms.delete(node));
     const calls = operations.map((name) => [name, (...values: readonly unknown[]) => program.call(name, values)]);
-    // The cast is safe, because the workload checks the results of every client.
+    // The compiler cannot check that the program implements `Typed`. The cast is acceptable because the workload validates every result at run time.
     return { ...Object.fromEntries(calls), close: () => program.close() } as Typed;
   };
 }
@@ -46,7 +46,8 @@ class ClientProcess {
 
   constructor([file = '', ...words]: readonly string[]) {
     this.#name = [file, ...words].join(' ');
-    // `detached` starts the program in its own session, so it gets a fair share of the CPU instead of a slice of this process's share.
+    // `detached` starts the program in its own session. Linux can divide CPU time by session, so the program would otherwise have to share the
+    // harness's portion on a busy machine.
     this.#process = spawn(file, words, { stdio: ['pipe', 'pipe', 'pipe'], detached: true });
     this.#process.on('error', (error) => this.#end(`cannot be started: ${error.message}`, notSent));
     this.#process.on('close', (status, signal) => this.#end(`ended with ${signal ?? `status ${status}`}`));

@@ -7,7 +7,8 @@ export function defineSystem<const Options extends string = never>(
   definition: SystemDefinition<Options>,
 ): SystemDefinition {
   const wrong = wrongInDefinition(definition);
-  // The cast is safe because the definition's functions are only ever passed the options that it declares.
+  // The cast only erases the option names from the type. It is safe because the harness always passes the definition's functions exactly the options
+  // that the definition declares.
   if (wrong.length === 0) return definition as unknown as SystemDefinition;
   throw new UsageError('bad-system', `the definition of a system is wrong: ${wrong.join('; ')}`, {
     remedy: 'docs/your-own-system.md has an example.',

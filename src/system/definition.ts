@@ -82,8 +82,8 @@ export interface SystemDefinition<Options extends string = string> {
    */
   readonly simulate?: (machine: SimulatedMachine) => Promise<unknown>;
   /**
-   * Prepares a simulation's clients by making this definition's functions run in virtual time, on one machine shared by all clients. The harness adds
-   * this function to user-supplied definitions.
+   * Sets up the simulated machine that all clients share. Resolves to a version of this definition whose functions run on that machine, in virtual
+   * time. Users do not write this function; the harness adds it to their definitions.
    */
   readonly simulateClients?: (machine: SimulatedMachine, clock: Clock) => Promise<SimulatedClients>;
   readonly observer?: SystemObserver;
@@ -113,8 +113,8 @@ export interface Dependency
   /** By default, the program is ready when its port accepts connections. */
   readonly ready?: Pick<Readiness, 'node' | 'nodeTimeoutMs'>;
   /**
-   * The nemeses, such as `kill`, that may target the program itself because it keeps its promises under them. Defaults to none, in which case faults
-   * only cut, slow or disrupt its connections.
+   * The nemeses, such as `kill`, that this dependency is expected to survive. Only these may target the dependency itself. Defaults to none, in which
+   * case faults only cut, slow or disrupt its connections.
    */
   readonly survives?: readonly string[];
 }
@@ -147,9 +147,12 @@ export type ImageSource =
    */
   | { readonly conda: readonly string[]; readonly run?: readonly string[] }
   /**
-   * An image built from a Dockerfile. Paths are relative to the system's module. `context` is either a folder or a map from paths in the build
-   * context to files and folders. It defaults to the Dockerfile's folder. If the Dockerfile declares `ARG BASE_IMAGE`, that argument is set to a
-   * Debian image with Node.js.
+   * An image built from a Dockerfile. Paths are relative to the system's module.
+   *
+   * `context` is the build context, and defaults to the Dockerfile's folder. It is either a folder or a map such as `{ app: '../dist' }`, which puts
+   * a local file or folder at a given path in the context.
+   *
+   * If the Dockerfile declares `ARG BASE_IMAGE`, that argument is set to a Debian image with Node.js.
    */
   | {
       readonly dockerfile: string;
@@ -181,8 +184,8 @@ export function dependenciesOf({ dependencies = {} }: SystemDefinition): Readonl
 }
 
 /**
- * Returns the description of the program that a node runs. This is either the system itself or one of its dependencies, represented as a system with
- * no clients.
+ * Returns the definition of the program that runs on the machine named `node`. For a regular node, this is the system's own definition. For a
+ * dependency, it is the dependency's description, converted to a system definition with no clients.
  */
 export function programOf(system: SystemDefinition, node: string): SystemDefinition {
   const dependency = dependenciesOf(system).get(node);
@@ -216,7 +219,7 @@ export interface PlannedNode {
 }
 
 export interface ClusterPlan<Options extends string = string> {
-  /** An id that is unique to this run. Useful for tokens that keep clusters apart. */
+  /** An id that is unique to this run. Use it as a cluster name or join token, so that nodes from different runs cannot join each other. */
   readonly id: string;
   readonly nodes: readonly PlannedNode[];
   /** The programs that the nodes depend on, such as a database. */
@@ -256,22 +259,28 @@ export interface SimulatedMachine {
   /** Sends requests to other nodes' servers. */
   readonly client: RequestClient;
   /**
-   * Runs code that was not written for virtual time, such as ordinary Node.js programs. Each event in such code gets its own turn of the Node.js
-   * event loop.
+   * Runs code that was not written for virtual time, such as ordinary Node.js programs. Each simulated event, such as a timer firing, runs in a
+   * separate turn of the real event loop. The promise callbacks that it triggers therefore finish before the next event.
    */
   readonly eventLoop: EventLoop;
   /** Appends a line to the node's output. */
   readonly log: (line: string) => void;
   /**
-   * Records that the node has reached the named state. A swarm (many random simulations) reuses the options of runs that reach rare states. Null if
-   * this run is not part of a swarm.
+   * Records that the node has reached a named, rarely seen state. A swarm (many random simulations) uses this as coverage feedback: it bases further
+   * runs on the options of runs that reached such states. Null if this run is not part of a swarm.
    */
   readonly reached: ((state: string) => void) | null;
-  /** Records something that this run did not try because the node's simulation does not support it. It is listed in the report. */
+  /**
+   * Adds a sentence to the report's "Not tried in this run" list. Call it when a limitation of the simulation kept the run from testing something,
+   * such as overlapping transactions.
+   */
   readonly notTried: (what: string) => void;
   /** Writes the node's trace. `append` accepts whole lines, each with a timestamp from `nowNs`. Null if no trace is needed. */
   readonly trace: { nowNs(): number; append(lines: string): void } | null;
-  /** The value that `ClusterWatch.started` returned for this node. Null if the cluster is not being watched. */
+  /**
+   * The object through which the node's program reports to the system's observer. It is the value that `ClusterWatch.started` returned for this node,
+   * or null if no observer is watching the cluster.
+   */
   readonly watch: unknown;
   /** Terminates the node's process with an error. */
   readonly exit: (error: Error) => void;
@@ -304,13 +313,15 @@ export interface NodeStatus {
   readonly leader?: string | null;
   /** The node's term, as in Raft. If two nodes both claim to be leader, the one with the higher term takes precedence. */
   readonly term?: number;
-  /** The index of the last log entry. Used to explain the `no-recovery` anomaly. */
+  /** The index of the last log entry. If the cluster fails to recover after the faults, the `no-recovery` anomaly uses this to explain why. */
   readonly lastIndex?: number;
-  /** The index of the last committed log entry. Used to explain the `no-recovery` anomaly. */
+  /**
+   * The index of the last committed log entry. If the cluster fails to recover after the faults, the `no-recovery` anomaly uses this to explain why.
+   */
   readonly commitIndex?: number;
   /**
-   * The index of the last log entry covered by a stored snapshot, or 0 if there is no snapshot. In Docker, faults with `every=snapshot` require this
-   * value.
+   * The index of the last log entry covered by a stored snapshot, or 0 if there is no snapshot. In Docker, this is how the harness notices a new
+   * snapshot, so faults triggered by `every=snapshot` require it.
    */
   readonly snapshotIndex?: number;
   /** On a leader, the index of the last log entry that each other member has acknowledged. */

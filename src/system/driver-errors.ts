@@ -3,9 +3,11 @@ import type { DriverErrorValue } from '../checker/driver-errors.ts';
 import type { SystemDefinition } from './definition.ts';
 
 /**
- * The async context in which a system's functions and clients run. It identifies the uncaught errors that originate from them. Database drivers can
- * raise errors outside any call, for example when the server behind an idle connection is killed, and Node.js would normally exit. All other uncaught
- * errors still end the run.
+ * Database drivers can throw outside any call, for example when the server behind an idle connection is killed. Node.js would normally exit on such
+ * an uncaught error.
+ *
+ * To prevent that, a system's functions and clients run in this async context, which holds a handler for their uncaught errors. Uncaught errors from
+ * outside the context still end the run.
  */
 const context = new AsyncLocalStorage<((error: unknown) => void) | undefined>();
 let isListening = false;
@@ -47,8 +49,8 @@ function passOn(error: unknown): void {
 }
 
 /**
- * Wraps every function in a definition so that it runs through `within`. Each function's first argument is the node it applies to, or a list of
- * nodes.
+ * Returns a copy of a definition in which every function, including nested ones, attributes its uncaught driver errors to a node. The node is taken
+ * from the function's first argument. If that argument is a list of nodes, the errors are attributed to no particular node.
  */
 function functionsWithin<Part extends object>(part: Part, within: Within): Part {
   const entries = Object.entries(part).map(([name, value]: [string, unknown]) => {

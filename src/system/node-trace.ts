@@ -46,7 +46,10 @@ export interface Milestone {
   readonly what: string;
 }
 
-/** A period with no trace lines. The node was stopped or paused, or had nothing to report because messages are not traced. */
+/**
+ * A period with no trace lines. The node may have been stopped or paused. If the trace does not record messages, the node may also just have been
+ * idle.
+ */
 export interface Silence {
   readonly from: number;
   readonly to: number;

@@ -12,13 +12,13 @@ import type { TestedNode } from './tested-node.ts';
  */
 export interface SystemObserver {
   /**
-   * Watches the nodes of one simulated cluster. Calls `onBroken` once for each rule that the nodes violate. Calls `onStep` whenever a node takes a
-   * step that can trigger a fault.
+   * Watches the nodes of one simulated cluster. Calls `onBroken` once for each protocol rule that the nodes violate. Calls `onStep` when a node does
+   * something that a fault can be timed to, such as starting an election or storing a snapshot.
    */
   readonly watch?: (onBroken: (broken: BrokenRule) => void, onStep: (step: TakenStep) => void) => ClusterWatch;
   /**
-   * The names of rarely reached states in which bugs are likely to hide. A swarm (many random simulations) reuses the options of runs that reach such
-   * a state.
+   * The names of rarely reached states in which bugs are likely to hide. A swarm (many random simulations) uses them as coverage feedback: it bases
+   * further runs on the options of runs that reached such a state.
    */
   readonly rareStates?: readonly string[];
   /** Flips bits in a simulated node's data, for the `disk:fault=flip` nemesis. */
@@ -62,21 +62,24 @@ export interface DamageObserver {
    */
   placeIn(files: StoredFiles, share: number): { readonly path: string; readonly byte: number } | null;
   /**
-   * Whether flipped bits explain the error that terminated a node. `met` lists the flipped bits that the node may have read, and `now` lists those
-   * that are still flipped.
+   * Whether the error that terminated a node is the expected reaction to injected bit flips, rather than a bug. `met` lists the flips that the node
+   * may have read. `now` lists the flips that are still present in its files.
    */
   explains(error: Error, met: readonly FlippedBit[], now: readonly FlippedBit[], files: StoredFiles): boolean;
 }
 
 export interface DirectoryObserver {
   /**
-   * Whether all other nodes have recorded this node's directory and its latest start from that directory. If so, they can distinguish the directory
-   * from any other, including an older copy. `disks` maps each node's name to its disk.
+   * Whether every other node has recorded the ids of this node's data directory and of its latest start. Only then can they be expected to refuse the
+   * node if it comes back with a different directory or an older copy. `disks` maps each node's name to its disk.
    */
   isKnown(node: string, disks: ReadonlyMap<string, StoredFiles>): boolean;
   /** Matches the part of a node's output that explains why the other nodes refuse its directory. */
   readonly refusal: RegExp;
-  /** Absent if the node program keeps state that a backup does not include. */
+  /**
+   * The backup and restore operations to test. Absent if the node program keeps state that a backup does not include, because such a node cannot be
+   * restored from one.
+   */
   readonly backups?: BackupObserver;
 }
 
@@ -149,8 +152,8 @@ export interface TraceSummary {
 export interface TraceStory {
   take(timeNs: number, event: TracedEvent): void;
   /**
-   * Describes how a successful response contradicts the nodes' state, as a trailing clause such as `, although only n1 has entry 7 on disk`. Returns
-   * an empty string if there is no contradiction.
+   * Checks a successful response to a client against the nodes' state at that moment. If they conflict, returns a clause to append to the story's
+   * sentence about the response, such as `, although only n1 has entry 7 on disk`. Otherwise, returns an empty string.
    */
   objectionTo(answered: Pair): string;
   /** Adds the steps that are only known at the end of the story, such as messages that never arrived. */

@@ -10,8 +10,8 @@ export interface Focus {
   /** The protocol rule that the nodes violated. Null for other kinds of anomaly. */
   readonly rule: BrokenRule | null;
   /**
-   * The client operations that the anomaly cites. If they are not enough to explain it, the most recent preceding writes to the same key are included
-   * as well.
+   * The client operations that the story shows: those that the anomaly cites, plus the most recent writes to the same key that are needed to explain
+   * the values read.
    */
   readonly operations: readonly Pair[];
   /** The indices of the invocations that the anomaly cites. */
@@ -36,11 +36,14 @@ export interface StoryStep {
   /** Whether the anomaly is about this step. */
   readonly isCited?: boolean;
   readonly election?: 'considered' | 'begun' | 'won';
-  /** The index of an operation that the page shows in detail. */
+  /** The history index of the client operation that this step links to. Set only if the report lists that operation in the anomaly's table. */
   readonly operation?: number;
   /** The fault's index in the page's fault list. */
   readonly fault?: number;
-  /** Steps with the same value are repetitions of each other, such as successive election attempts. The story may omit some of them. */
+  /**
+   * A key for grouping repetitive steps, such as successive election attempts. If the story is too long, it keeps only the first and last in a series
+   * of steps with the same key.
+   */
   readonly alike?: string;
 }
 

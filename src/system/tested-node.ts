@@ -109,8 +109,8 @@ export interface Client {
 export class Refused extends Error {
   override readonly name = 'Refused';
   /**
-   * A stable name by which reports group errors, such as `serialization-failure`. The code `declined` means that a healthy system refused for a
-   * legitimate reason, such as insufficient funds. It does not count as a lack of progress.
+   * A stable name by which reports group errors, such as `serialization-failure`. Use the special code `declined` when a healthy system refuses for a
+   * legitimate reason, such as insufficient funds. Such a refusal is not taken as a sign that the system is unavailable.
    */
   readonly code: string;
 

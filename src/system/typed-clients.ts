@@ -102,9 +102,12 @@ export interface CounterClient extends ClosableClient {
 export interface QueueClient extends ClosableClient {
   enqueue(element: number): Promise<unknown>;
   /**
-   * Removes and returns an element, or returns null if the queue is empty. `attempt` identifies the request. If the outcome remains unknown, the
-   * request is retried at the end of the run with the same `attempt`. A queue that supports this, as SQS does with `ReceiveRequestAttemptId`, returns
-   * the same response again. Other queues ignore `attempt`, in which case the element may go missing and the verdict may be unknown.
+   * Removes and returns an element, or returns null if the queue is empty.
+   *
+   * `attempt` is an idempotency key. A dequeue with an unknown outcome is retried at the end of the run with the same key. If the queue supports such
+   * keys, as SQS does with `ReceiveRequestAttemptId`, the retry should return the original element.
+   *
+   * Other queues may ignore `attempt`. An element whose response was lost then cannot be accounted for, so the verdict may be unknown.
    */
   dequeue(attempt: string): Promise<number | null>;
 }

@@ -55,7 +55,10 @@ type Balances = ReadonlyMap<string, number>;
 /** The accounts that the workload uses if the system has none. They start at zero, so they do not need to be created first. */
 const madeUp: Balances = new Map(['a1', 'a2', 'a3', 'a4', 'a5', 'a6', 'a7', 'a8'].map((name) => [name, 0]));
 
-/** Returns the balances from a read if the system has its own accounts. Returns null if it has too few for a transfer. */
+/**
+ * Returns the system's preexisting accounts and their balances, given the result of a read. Returns null if the read shows fewer than two accounts,
+ * or only the workload's default accounts `a1` to `a8`.
+ */
 function existing(balances: unknown): Balances | null {
   if (!isRecord(balances)) return null;
   const names = Object.keys(balances);
@@ -64,8 +67,8 @@ function existing(balances: unknown): Balances | null {
 }
 
 /**
- * Returns the largest amount to transfer from an account with this initial balance. Varying the amounts reveals which transfers took effect, even if
- * many have unknown outcomes. Keeping them small makes the balance last for many transfers.
+ * Returns the largest amount to transfer from an account: 5% of its initial balance, but at least 5. A wide range of amounts makes it easier to tell
+ * from the balances which transfers took effect. The cap keeps the account from running dry after a few transfers.
  */
 function mostMoved(balance = 0): number {
   return Math.max(5, Math.floor(balance / 20));

@@ -42,8 +42,8 @@ class BroadcastRun implements WorkloadRun {
   readonly #cursors = new Map<string, ReadCursor>();
   #messages = 0;
   /**
-   * The highest position of any probe message acknowledged at the end of the run. Every node must deliver all messages up to this position. Null if
-   * no probe succeeded.
+   * The highest position among the marker messages (probes) that are broadcast at the end of the run. A node has caught up once it has delivered this
+   * position. Null if no probe has been acknowledged.
    */
   #probed: number | null = null;
 
@@ -61,9 +61,12 @@ class BroadcastRun implements WorkloadRun {
   }
 
   /**
-   * Broadcasts probe messages, then reads from every node up to the last probe. That probe is ordered after all acknowledged messages, so a node that
-   * has delivered it must have delivered them too. Only reads past the probe are marked as final. The checker reports messages that are still missing
-   * at a final read as lost.
+   * Reads each node's remaining deliveries at the end of the run.
+   *
+   * It first broadcasts a marker message (a probe) through each node. The last probe is ordered after all acknowledged messages, so a node that has
+   * delivered it must have delivered them too. Each node is then read until it has delivered that probe.
+   *
+   * Only the reads after that point are marked as final. The checker reports a message as lost if it is still missing at a final read.
    */
   async settle(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<void> {
     for (;;) {

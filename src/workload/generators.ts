@@ -75,8 +75,8 @@ export function stagger(meanMs: number, generator: OperationGenerator): Operatio
     nextMs ??= elapsedMs;
     if (elapsedMs < nextMs) return 'later';
     const drawn = generator(client);
-    // Schedule from the planned time rather than the current time, because calls arrive slightly late. Clamping to the current time prevents a burst
-    // after a pause in the load.
+    // Add the interval to the time at which this operation was due, not to the current time. Calls arrive slightly late, so the rate would otherwise
+    // be too low. Never schedule in the past, though, or a pause in the load would be followed by a burst.
     if (typeof drawn === 'object') nextMs = Math.max(nextMs + 2 * meanMs * random.fraction(), elapsedMs);
     return drawn;
   };

@@ -12,8 +12,8 @@ export interface Key {
 }
 
 /**
- * A small set of active keys, named `k1`, `k2` and so on, each with the run's prefix. Once a key has been used often enough, it is replaced with a
- * new one.
+ * A small set of active keys, named `k1`, `k2` and so on, each with the run's prefix. A key is replaced with a new one once the caller's `isSpent`
+ * function returns true for it, for example after 200 operations.
  */
 export class Keys {
   readonly #random: Random;

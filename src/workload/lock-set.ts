@@ -11,8 +11,8 @@ import type { Workload } from './workload.ts';
  * Jepsen's lock-set workload. While holding a lock, each owner reads a set and writes it back with one more element. If two owners held the lock at
  * once, an element would be lost.
  *
- * The set exists only in the harness, so any lock service can be tested. The set's contents are reconstructed from the times at which owners acquire
- * and release the lock.
+ * The set is never actually stored, so any lock service can be tested. Instead, the checker treats each successful `acquire` as a read of the set,
+ * and each `release` as the write.
  */
 export const lockSet: Workload<LockClient> = {
   name: 'lock-set',
@@ -24,7 +24,10 @@ export const lockSet: Workload<LockClient> = {
   checkers: { ...lock.checkers, 'lost-updates': (history) => checkLostUpdates(withoutGone(history)) },
 };
 
-/** The hold times, in milliseconds, used in rotation for every fourth acquisition. The longest exceeds most leases. */
+/**
+ * Every fourth acquisition holds its lock for a long time, cycling through these durations in milliseconds. The longest exceeds most services'
+ * leases, so that a lease can expire while the lock is still in use.
+ */
 const longHoldsMs = [1000, 3000, 7000, 15_000];
 
 function holdMsOf(acquired: number): number {
@@ -32,7 +35,8 @@ function holdMsOf(acquired: number): number {
 }
 
 /**
- * The state of a lock-protected set. `writes` lists all writes so far. `reads` maps each owner to its read and the number of writes that preceded it.
+ * The state of a lock-protected set. `writes` lists all writes so far. `reads` records how many writes had happened when each owner read the set. Any
+ * later writes are lost when that owner writes the set back.
  */
 interface GuardedSet {
   readonly writes: Operation[];

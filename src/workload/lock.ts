@@ -27,8 +27,8 @@ export const lock: Workload<LockClient> = {
 };
 
 /**
- * Returns the history with each `acquire` by a terminated client marked as having an unknown outcome. There is no way to tell when the service
- * releases such a client's locks.
+ * Returns the history with an unknown outcome for each `acquire` whose client terminated while holding the lock. The service may release such a lock
+ * at any time. The checker must therefore not object if another client acquires it.
  */
 export function withoutGone(history: readonly Operation[]): readonly Operation[] {
   const gone = ownersGone(history);
@@ -38,7 +38,10 @@ export function withoutGone(history: readonly Operation[]): readonly Operation[]
   });
 }
 
-/** Returns the owners whose client has terminated, either because its program died or because it was closed with no release in the history. */
+/**
+ * Returns the lock owners whose client terminated while holding the lock. Either the client's program died, or the client was closed after an unknown
+ * outcome without having released the lock.
+ */
 function ownersGone(history: readonly Operation[]): ReadonlySet<unknown> {
   const gone = new Set<unknown>();
   const processes = new Map<unknown, Operation['process']>();
@@ -60,8 +63,11 @@ interface Held {
 }
 
 /**
- * One run of a lock workload. All clients compete for a few locks. A client holds at most one lock and releases it with its next operation.
- * Otherwise, closing a client after an unknown outcome could drop its other locks, since some systems release all of a client's locks when it closes.
+ * One run of a lock workload, in which all clients compete for a few locks. A client holds at most one lock, and its next operation is always the
+ * release.
+ *
+ * The reason is that a client is closed after any operation with an unknown outcome. Some systems then release all of that client's locks, including
+ * any that the history still shows as held.
  */
 export class LockRun implements WorkloadRun {
   readonly #context: WorkloadContext;
@@ -90,7 +96,10 @@ export class LockRun implements WorkloadRun {
     return held && releaseOf(held);
   }
 
-  /** Acquires a lock that no client has used before, because all other locks may be held. */
+  /**
+   * Tests whether the system has recovered by acquiring a brand-new lock. An existing lock might still be held, so acquiring it could fail even on a
+   * healthy system.
+   */
   probe(): Invocation {
     return { ...this.#acquire(), key: `${this.#context.keyPrefix}probe-${this.#owners}` };
   }
@@ -106,7 +115,8 @@ export class LockRun implements WorkloadRun {
   }
 
   /**
-   * The workload for a single lock. After an unknown outcome, the lock might never be released, so it is abandoned once a client fails to acquire it.
+   * The workload for a single lock. After an operation with an unknown outcome, the lock may be stuck with an owner that will never release it. The
+   * workload gives up on the lock if another operation then fails while no client is known to hold it.
    */
   #oneLock(lock: string): ObjectRun {
     let isInDoubt = false;

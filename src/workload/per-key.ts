@@ -34,7 +34,8 @@ export function perKey(
     }
     return 'later';
   };
-  // All objects are of the same kind, so any one of them determines whether the workload has read-only clients.
+  // The workload has read-only clients if its per-key workloads define `nextRead`. They are all created by the same function, so checking the current
+  // keys is enough.
   const hasReads = keys.namesInUse.some((key) => objectOf(key).nextRead !== undefined);
   return {
     next: (client) => draw(client, 'next'),
@@ -45,8 +46,8 @@ export function perKey(
     },
     completed: (invocation, completion, client) =>
       objectOf(String(invocation.key)).completed?.(invocation, completion, client),
-    // Reads every key on two nodes, and reads the keys still in use on all nodes. The second read can confirm a value that only the first read
-    // returned.
+    // Reads each active key on all nodes, and each retired key on two nodes. Two reads are needed because the first may reveal a value that no
+    // earlier read returned. The second read then checks that the value persists.
     finalReads: (nodes) => {
       const inUse = keys.namesInUse;
       return keys.names.flatMap((key, place) => {

@@ -12,8 +12,8 @@ import type { OperationGenerator, Workload } from './workload.ts';
 export const register: Workload<RegisterClient> = {
   name: 'register',
   summary: 'reads, writes and compare-and-sets keys of a replicated map; judged by whether each key is linearizable',
-  // The number of operations per key is small enough that a key with unknown outcomes can be judged quickly, and large enough that a key outlasts a
-  // fault.
+  // Each key gets 200 operations. That is few enough to keep the linearizability check fast, even with unknown outcomes. It is also enough for a key
+  // to stay in use from before a fault until after it.
   start: (context) => {
     const cas = { isOffered: true };
     return perKey(context, { atATime: 5, operations: 200 }, () => oneRegister(cas));
@@ -54,7 +54,8 @@ function oneRegister(cas: { isOffered: boolean } | null): ObjectRun {
   const write = () => ({ f: 'write', value: ++last });
   const compareAndSet: OperationGenerator = ({ random }) => {
     if (cas?.isOffered !== true) return 'over';
-    // Expect one of the last three values, so that about half of these operations fail. Failures also give the checker information.
+    // Pick the expected value from the last three values written, so that about half of the compare-and-set operations fail. A failure is informative
+    // too: it shows that the register did not hold that value.
     const from = Math.max(1, last - random.integer(0, 2));
     return { f: 'cas', value: [from, ++last] };
   };

@@ -11,7 +11,8 @@ export const requests: Workload<KeyedRequestClient> = {
   name: 'requests',
   summary:
     'makes requests with unique keys, and reads which took effect; each must do so exactly once, however often it was retried',
-  // Each read returns only one group's requests, because the history would otherwise be too large.
+  // Requests are split into groups of limited size that share a key prefix. A read records only the requests in its own group, because recording all
+  // of them on every read would make the history too large.
   start: (context) => perKey(context, { atATime: 2, operations: 250 }, oneGroup),
   operations: {
     request: async (client, request: string) => void (await client.request(request)),

@@ -2,8 +2,8 @@ import { ChaosError } from '../base/errors.ts';
 import { foundText, isBoolean, isListOf, isNumber, isRecordOf, isText } from '../base/value-checks.ts';
 
 /**
- * The error code used when a client returns a result of the wrong type. This error ends the run, because a verdict would say nothing about the system
- * under test.
+ * The error code used when a client returns a result of the wrong type. This error aborts the run. It points to a bug in the client code, so any
+ * verdict would say nothing about the system under test.
  */
 export const wrongResultCode = 'wrong-result';
 
@@ -20,7 +20,10 @@ export const kinds = {
   id: ['a text or a number', (value) => isText(value) || isNumber(value)],
 } satisfies Readonly<Record<string, Kind>>;
 
-/** Validates a client's result. Drivers often return numbers as strings, which would look like values that were never written. */
+/**
+ * Returns a client's result, or throws `wrong-result` if it has the wrong type. For example, database drivers often return `"5"` instead of `5`,
+ * which a checker would report as a value that was never written.
+ */
 export function resultOf<T>(method: string, value: T, [expected, is]: Kind): T {
   if (is(value)) return value;
   const found = `the client's ${method} returned ${foundText(value)}, but ${expected} is expected`;

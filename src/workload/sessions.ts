@@ -60,7 +60,10 @@ class SessionsRun implements WorkloadRun {
   readonly #context: WorkloadContext;
   readonly #plain: WorkloadRun;
   readonly #sessions = new Map<Session['id'], Session>();
-  /** The sessions that may send another message, least recently used first. A session appears once for each additional message it may send. */
+  /**
+   * A queue of free send slots, each represented by the session that it belongs to. A session has three slots, so it appears three times when it has
+   * nothing in flight. A send takes the first slot, and its completion returns the slot to the back.
+   */
   readonly #idle: Session[] = [];
 
   constructor(context: WorkloadContext) {

@@ -24,9 +24,11 @@ const mostWaits = 3;
 /**
  * Adapts a system's promise-based client to the harness's callback interface.
  *
- * The client is opened on its first operation. If opening fails or takes longer than `timeoutMs`, the operation fails because it was never sent.
- * After a timeout, the next operation waits for the same connection. An operation that was sent but times out has an unknown outcome, even if its
- * promise settles later. On a busy machine, the time limit is extended by up to a factor of two.
+ * The client is opened on its first operation. If opening fails or takes longer than `timeoutMs`, that operation definitely fails, because it was
+ * never sent. A slow attempt to open is not cancelled, so the next operation waits for it instead of starting another.
+ *
+ * An operation that was sent but times out has an unknown outcome, even if its promise settles later. On a busy machine, the time limit is extended
+ * by up to a factor of two.
  */
 export function typedClient(
   workload: Workload,

@@ -14,7 +14,10 @@ export interface Workload<Typed extends object = object> {
   /** The workload's name, which may contain letters, digits and hyphens. It appears in the run folder's path. */
   readonly name: string;
   readonly summary: string;
-  /** The name of the client in the system's definition, if it differs from the workload's name. */
+  /**
+   * The key in the system definition's `clients` that this workload uses. Defaults to the workload's name. For example, the `lock-set` workload uses
+   * the `lock` client.
+   */
   readonly client?: string;
   /** Creates the state of one run. */
   start(context: WorkloadContext): WorkloadRun;
@@ -42,7 +45,10 @@ export interface Judging {
   readonly promise: string | undefined;
   /** The time and memory limits for a checker's search. */
   readonly budget: Budget;
-  /** Returns a `checkLinearizability` option that judges keys in parallel on several threads. `model` is the model's name. */
+  /**
+   * Returns the value to pass as the `sideBySide` option of `checkLinearizability`, which makes it check keys in parallel on several threads. `model`
+   * names the model to check against, such as `mutex`.
+   */
   readonly sideBySide: (model: string) => NonNullable<LinearizabilityOptions['sideBySide']>;
 }
 
@@ -61,14 +67,20 @@ export interface WorkloadRun {
   next(client: IdleClient): ReturnType<OperationGenerator>;
   /** Generates the next operation for a read-only client. If this method is absent, the run has no read-only clients. */
   nextRead?(client: IdleClient): ReturnType<OperationGenerator>;
-  /** Returns an operation that tests whether the system has recovered. It succeeds on this node only if the whole system works again. */
+  /**
+   * Returns an operation that the harness sends to `node` to test whether the system has recovered. It should succeed only if the whole system works
+   * again, so it is typically a write.
+   */
   probe(node: string): Invocation;
   /** Called when an operation completes, before the completion is recorded. `client` is the client number. */
   completed?(invocation: Invocation, completion: Completion, client: number): void;
   /**
-   * Returns an operation that the client must still perform on its current node, such as releasing a lock. While the load is running, `next` must
-   * eventually return this operation, and the client stays on its node until then. Once the load has ended, the operation is performed immediately.
-   * If the client is closed first, the operation is recorded with an unknown outcome, since the service may perform it when the session ends.
+   * Returns an operation that the client must still perform on its current node, such as releasing a lock that it holds. The harness handles it as
+   * follows:
+   * - While the load is running, the client stays on its node until `next` returns the operation, which `next` must eventually do.
+   * - Once the load has ended, the operation is performed immediately.
+   * - If the client is closed first, the operation is recorded with an unknown outcome. The service may perform it on its own, for example by
+   *   releasing the lock when the session ends.
    */
   owed?(client: number): Invocation | undefined;
   /**

@@ -9,13 +9,16 @@ import { VirtualProcess } from './process.ts';
 /** A clock that runs in virtual time. Time advances only during `run` or `drive`, jumping from one event to the next. */
 export interface VirtualClock extends Clock {
   /**
-   * Calls `action` after `delayNs` nanoseconds (an integer). The event belongs to the simulated world, so it happens even if processes are
-   * paused or dead.
+   * Calls `action` after `delayNs` nanoseconds (an integer). The call is not tied to any simulated process, so pausing or killing a process does not
+   * affect it.
    */
   schedule(delayNs: number, action: () => void): void;
   /**
-   * Creates a process and its clock. The clock's timers fire only while the process is runnable. `time` is the host's clock, which outlives the
-   * process; changing it does not affect timers that are already set. `uncaught` handles errors thrown by the process.
+   * Creates a simulated process and its clock. The clock's timers fire only while the process is alive and not paused. `uncaught` handles errors
+   * thrown by the process.
+   *
+   * The process reads the time from `time`, its host's clock, which outlives the process. Stepping that clock or changing its rate does not affect
+   * timers that are already set.
    */
   startProcess(
     name: string,
@@ -87,8 +90,8 @@ export function virtualClock(): VirtualClock {
   };
 
   /**
-   * Runs events until the current turn of Node's event loop must end, so that `process.nextTick` callbacks and promise continuations run before the
-   * next event. Returns true if there is nothing left to do.
+   * Runs simulated events for one turn of Node's event loop. Returns early if promise continuations or `process.nextTick` callbacks may be pending,
+   * so that Node runs them before the next event. Returns true if `stop` returned true or no event is left up to `untilNs`.
    */
   const runTurn = (untilNs: number, stop: () => boolean): boolean => {
     endTurn();
@@ -127,8 +130,8 @@ export function virtualClock(): VirtualClock {
         planned -= 1;
         if (goOn !== plan || holds > 0) return;
         try {
-          // After the last scheduled turn, Node may handle real events, which belong to no simulated process. End the last process's turn before that
-          // happens.
+          // The last turn of a batch runs no events and only cleans up after the previous one. Node may handle real I/O next, which must not run in
+          // the context of a simulated process.
           if (planned === 0) endTurn();
           else if (runTurn(untilNs, stop)) end(resolve);
         } catch (error) {

@@ -27,11 +27,17 @@ export interface Wire {
   readonly retransmitFirstNs: number;
   readonly retransmitMaxNs: number;
   readonly giveUpNs: number;
-  /** Whether messages lost on a degraded link are retransmitted, as in TCP. If so, `transmit` also decides which messages are lost. */
+  /**
+   * Whether messages lost to simulated packet loss are retransmitted, as in TCP. If true, `transmit` decides which messages are lost. If false, the
+   * connection decides, and a lost message never arrives.
+   */
   readonly repairsLosses: boolean;
 }
 
-/** One unit of a pipe's stream: data, the client's final handshake step (which opens the connection at the server), a graceful close or a reset. */
+/**
+ * An item sent in one direction of a connection: data, `establish` (the client's final handshake step, which opens the connection at the server),
+ * `end` (a graceful close) or `reset`.
+ */
 export type Segment = Uint8Array | 'establish' | 'end' | 'reset';
 
 /** One end of a connection, as seen by its pipes. A pipe carries one direction of the connection. */
@@ -39,7 +45,7 @@ export interface PipeEnd {
   /** The state of the connection at this end. A closed end answers everything with a reset. */
   readonly state: 'connecting' | 'open' | 'closed';
   readonly process: VirtualProcess;
-  /** Whether this is the server end, which accepted the connection. Everything a server sends counts as a response. */
+  /** Whether this is the server end, which accepted the connection. The fault that drops responses applies to all data sent from this end. */
   readonly isServer: boolean;
   /** Handles the next segment from the peer. */
   receive(segment: Segment): void;
@@ -168,7 +174,8 @@ export class Endpoint implements Connection, PipeEnd {
  * One direction of a connection, modelled on TCP. Segments arrive in order. A lost segment is retransmitted after 200 ms, and the interval doubles on
  * each retry until the sender gives up. Later segments are blocked in the meantime. A lost acknowledgement has the same effect.
  *
- * Data lost on a degraded link is retransmitted only for sockets; see MemoryNetwork.
+ * There is one exception: data dropped by a packet-loss fault, as opposed to a cut link, is retransmitted only on connections opened through the
+ * `Sockets` interface. On other connections it never arrives. See MemoryNetwork.
  */
 export class Pipe {
   readonly wire: Wire;
@@ -241,7 +248,9 @@ export class Pipe {
     return true;
   }
 
-  /** Drops a response and resets its connection. The client sees the reset when the response would have arrived, followed by the server. */
+  /**
+   * Drops a response and resets its connection. At the time the response would have arrived, first the client and then the server gets ECONNRESET.
+   */
   #loseAnswer(answer: Uint8Array): boolean {
     const inNs = this.#transmitInOrder(answer);
     if (inNs === lostTransmission) return false;
@@ -256,7 +265,10 @@ export class Pipe {
     return true;
   }
 
-  /** Sends a message over a degraded link. Unless the link is cut, its conditions decide whether the message is lost, delayed or duplicated. */
+  /**
+   * Sends a message over a link with a fault that may randomly lose, delay or duplicate it. If the link is also cut, the cut takes precedence and the
+   * message waits for retransmission.
+   */
   #leaveDegraded(message: Uint8Array, degradation: Degradation): boolean {
     const fate = this.#link.cuts > 0 ? onTime : degradation.fate(this.wire.nowNs());
     if (fate === null) return true;

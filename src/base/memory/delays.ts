@@ -19,9 +19,9 @@ export function drawDelayNs(delays: Delays, random: Random): number {
 }
 
 /**
- * Samples the exponential distribution with mean 1 using von Neumann's method (1951), which only compares uniform random numbers. It draws numbers
- * for as long as they keep decreasing. If the decreasing sequence has odd length, its first number is the fractional part of the result. Otherwise it
- * increments the integer part and starts over.
+ * Samples the exponential distribution with mean 1 using von Neumann's method (1951), which needs no logarithm. Each attempt draws uniform random
+ * numbers for as long as they keep decreasing. An attempt succeeds if the decreasing sequence has odd length. The result is that sequence's first
+ * number plus the number of failed attempts.
  */
 function drawExponential(random: Random): number {
   for (let whole = 0; ; whole++) {

@@ -42,16 +42,21 @@ export interface MemoryDisk {
   /** Simulates a power loss. Pending calls are aborted as in `crash`, and then each unsynced change is randomly kept or lost. */
   powerLoss(random: Random): void;
   /**
-   * Makes mutating disk calls hang, starting with call number `call` (one-based), and passes that call's kind and path to `stopped`. Blocking calls
-   * still go through, because a simulated process cannot be suspended in the middle of an event. Passing 0 lets subsequent calls complete again.
+   * Makes the disk hang partway through a sequence of calls. Counting from now, the `call`-th mutating call (one-based) and all later mutating calls
+   * never complete. `stopped` receives the kind and path of that call. If `call` is 0, subsequent calls complete normally again.
+   *
+   * Synchronous calls are counted but never hang, because a simulated process cannot be suspended in the middle of an event.
    */
   stopAt(call: number, stopped?: (what: string) => void): void;
-  /** Impairs the disk until `mend` is called for the same fault. Impairments are cumulative. */
+  /**
+   * Applies an impairment, such as slow or failing calls, until `mend` is called with the same `fault` name. Several impairments can be active at
+   * once.
+   */
   impair(fault: string, impairment: DiskImpairment): void;
   mend(fault: string): void;
   /**
-   * Flips one bit (0 to 7) of a byte in a file. The flip applies to the medium, the cache and pending writes. Flipping the bit again restores the
-   * byte, unless it has been overwritten. Returns false if there is no such byte.
+   * Flips one bit (0 to 7) of a byte in a file. The durable data, the page cache and any unsynced writes to that byte are all changed. Flipping the
+   * bit again restores the byte, unless it has been overwritten. Returns false if there is no such byte.
    */
   flipBit(path: string, byteAt: number, bit: number): boolean;
   /** The content of a file as a process sees it, or null if there is no such file. */
@@ -119,7 +124,7 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
   };
 
   let stop: { callsLeft: number; readonly stopped: (what: string) => void } | null = null;
-  /** Counts a call toward the `stopAt` limit. Returns true if the call must hang. */
+  /** Counts a mutating call, and returns true if it must hang because the call number set by `stopAt` has been reached. */
   const isStopped = ({ kind, path }: DiskOperation): boolean => {
     if (stop === null || harmless.includes(kind)) return false;
     stop.callsLeft -= 1;

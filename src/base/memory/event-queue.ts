@@ -2,7 +2,10 @@ import type { Timer } from '../clock.ts';
 import { invariant } from './invariant.ts';
 import type { VirtualProcess } from './process.ts';
 
-/** An event scheduled at a virtual time. It belongs to a process, or to the simulated world if `process` is null. */
+/**
+ * An event scheduled at a virtual time. If `process` is set, the event fires only while that process is running. If it is null, the event is
+ * unaffected by pauses and crashes.
+ */
 export class VirtualEvent implements Timer {
   readonly timeNs: number;
   readonly sequence: number;

@@ -64,19 +64,20 @@ export function rename(root: StoredDirectory, from: readonly string[], to: reado
     throw new ChaosError('EISDIR', 'onto a directory');
   }
   if (source.directory === target.directory) {
-    // Both names change together, so a power loss leaves either the old name or the new one.
+    // A rename within one directory is a single atomic change, so a power loss leaves either the old name or the new one.
     source.directory.change((entries) => {
       entries.delete(source.name);
       entries.set(target.name, moved);
     });
     return;
   }
-  // A directory must never have two names, so both changes become durable together.
+  // When a directory is moved, adding its new name must not become durable without the removal of the old one. Otherwise a power loss could leave the
+  // directory with two names.
   const unnamed = source.directory.changeCount + 1;
   const first = moved instanceof StoredDirectory ? () => source.directory.synced(unnamed) : undefined;
   target.directory.change((entries) => entries.set(target.name, moved), first);
   const named = target.directory.changeCount;
-  // The new name becomes durable first, so a power loss never removes both names.
+  // Before the removal of the old name becomes durable, make the new name durable. Otherwise a power loss could leave the file with no name at all.
   source.directory.change(
     (entries) => entries.delete(source.name),
     () => target.directory.synced(named),

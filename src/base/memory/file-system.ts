@@ -43,7 +43,8 @@ export class FileStore {
     return {
       ...{ isDirectory, inode: this.#lastInode, mode: isDirectory ? 0o755 : 0o644, userId: 0, groupId: 0 },
       isSocket: false,
-      // Preexisting files get fixed timestamps, because their real timestamps differ between machines.
+      // Files that are on the simulated disk from the start get fixed timestamps. Their real timestamps differ between machines and would make runs
+      // irreproducible.
       ...{ readMs: wallOriginMs, writtenMs: wallOriginMs, changedMs: wallOriginMs, createdMs: wallOriginMs },
     };
   }
@@ -207,7 +208,7 @@ function operationsOn(store: FileStore, clock: Clock, claimRoom: () => void): Op
       const stored = descriptors.get(fd)?.stored;
       const covered = stored?.changeCount ?? 0;
       return {
-        // A sync that has nothing to write does not wait for the medium.
+        // A sync with nothing to flush is fast, so simulate it as a cheap `list` operation.
         kind: stored?.isClean ? 'list' : stored instanceof StoredDirectory ? 'sync-directory' : 'fdatasync',
         path: pathOf(fd),
         byteCount: 0,

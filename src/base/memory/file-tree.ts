@@ -7,8 +7,8 @@ import type { Random } from '../random.ts';
 export const sectorBytes = 512;
 
 /**
- * A file, both in the page cache and on the medium. A power loss keeps all unsynced sectors, none of them, or each one with probability 1/2. A later
- * write can therefore survive while an earlier one is lost.
+ * A simulated file, with both its cached and its durable contents. On a power loss, one of three outcomes is picked at random: all unsynced sectors
+ * survive, none do, or each survives with probability 1/2. In the last case, a later write can survive while an earlier one is lost.
  */
 export class StoredFile {
   #cached = new Extent();
@@ -28,7 +28,9 @@ export class StoredFile {
     this.isClean = this.#isOriginal;
   }
 
-  /** The number of changes so far. A sync covers the changes that were made before it was called. */
+  /**
+   * The number of writes and truncations so far. A sync reads this count when it starts, and makes only that many changes durable when it completes.
+   */
   get changeCount(): number {
     return this.#forgotten + this.#unsynced.length;
   }
@@ -72,12 +74,18 @@ export class StoredFile {
     for (const change of this.#forget(count)) this.#durable.apply(change);
   }
 
-  /** Marks the first `count` changes as failed. As on Linux, later syncs do not retry them. The changes remain readable until a power loss. */
+  /**
+   * Records that a sync of the first `count` changes failed. As on Linux, later syncs do not retry these changes. They remain readable from the
+   * cache, but a power loss discards them.
+   */
   syncFailed(count: number): void {
     this.#forget(count);
   }
 
-  /** Flips a bit in every copy of the byte. Flipping it again restores the byte. Returns false if the file has no such byte. */
+  /**
+   * Flips one bit of a byte in the cache, in the durable contents and in any unsynced writes. Flipping it again restores the byte. Returns false if
+   * the file has no such byte.
+   */
   flipBit(byteAt: number, bit: number): boolean {
     assert(Number.isInteger(bit) && bit >= 0 && bit < 8, () => `a bit of a byte is 0 to 7, not ${bit}`);
     this.#readImage();
@@ -191,13 +199,19 @@ export type DirectoryContent = ReadonlyMap<string, Stored>;
 
 interface NameChange {
   readonly apply: (names: Names) => void;
-  /** Makes this change's prerequisite durable. Called before this change becomes durable. */
+  /**
+   * Called just before this change becomes durable, to persist any change that must not be lost without it. For example, a rename persists the new
+   * name before the removal of the old one.
+   */
   readonly first: () => void;
 }
 
 type DirectoryImage = Extract<DiskImage, { readonly kind: 'directory' }>;
 
-/** A directory. A power loss keeps all unsynced changes to its entries, none of them, or each one with probability 1/2. */
+/**
+ * A simulated directory. On a power loss, one of three outcomes is picked at random: all unsynced changes to its entries survive, none do, or each
+ * survives with probability 1/2.
+ */
 export class StoredDirectory {
   #names: Names = new Map();
   #durable: Names = new Map();
@@ -284,8 +298,10 @@ export class StoredDirectory {
   }
 
   /**
-   * Calls `apply` to modify the directory's entries. A power loss keeps or loses the change atomically. `first` is called before the change becomes
-   * durable, to make a prerequisite change durable.
+   * Calls `apply` to modify the directory's entries. A power loss keeps or loses the change atomically.
+   *
+   * `first` orders changes across directories: it is called just before this change becomes durable, and can make another directory's change durable
+   * first.
    */
   change(apply: NameChange['apply'], first: NameChange['first'] = () => {}): void {
     this.#readImage();
@@ -336,7 +352,8 @@ export function losePower(root: StoredDirectory, random: Random): PowerLoss {
   for (const stored of all)
     if (stored instanceof StoredDirectory) for (const child of stored.children()) all.add(child);
   const directories = [...all].filter((stored) => stored instanceof StoredDirectory);
-  // Choose the surviving changes for all directories first, because a change may depend on one in another directory.
+  // Choose the survivors in all directories before discarding anything. Keeping one half of a cross-directory rename can force the other half to be
+  // kept too.
   const kept = new Set<NameChange>();
   for (const directory of directories) directory.draw(random, kept);
   for (const directory of directories) directory.losePower(kept, loss);

@@ -3,8 +3,8 @@ import type { ClockChange } from '../conditions.ts';
 
 const nsPerMs = 1e6;
 /**
- * The wall-clock time at which a simulation starts. It is recent because certificates that programs generate at startup must be valid on the real
- * date, and because some programs reject dates earlier than their own release.
+ * The wall-clock time at which every simulation starts. It must be close to the real date for two reasons. Simulated programs may generate
+ * certificates at startup, and these must also be valid in real time. And some programs reject dates earlier than their own release.
  */
 export const wallOriginMs = Date.UTC(2026, 11, 1);
 
@@ -35,15 +35,15 @@ export class HostTime {
   }
 
   /**
-   * Returns the true time at which a timer on this host fires. `trueNs` is the true time at which the timer is set, and `delayMs` is its delay by the
-   * host's clock.
+   * Returns when a timer fires, in true (unskewed) simulation time. The timer is set at true time `trueNs`, and `delayMs` is measured by this host's
+   * clock. For example, on a clock running at twice the true rate, a 100 ms timer fires after 50 ms.
    */
   timerNs(trueNs: number, delayMs: number): number {
     const delayNs = Math.ceil(delayMs * nsPerMs);
     if (this.#rate === 1) return trueNs + delayNs;
     const dueNs = this.nowNs(trueNs) + delayNs;
     let atNs = trueNs + Math.ceil(delayNs / this.#rate);
-    // Because of rounding, the result may be a few nanoseconds too early.
+    // Rounding may leave the result a few nanoseconds early. Advance it until the host's clock shows that the full delay has passed.
     while (this.nowNs(atNs) < dueNs) atNs += 1;
     return atNs;
   }

@@ -4,10 +4,16 @@ import type { Random } from '../random.ts';
 import { drawDelayNs } from './delays.ts';
 
 const queueLimitNs = 500e6;
-/** Upper bounds on a reordered message's delay, in nanoseconds. One is picked at random. The largest is long enough for an election to take place. */
+/**
+ * The possible upper bounds on a reordered message's delay, in nanoseconds. Each message picks a bound at random, then a delay up to that bound. The
+ * largest bound lets a message arrive after a whole Raft election.
+ */
 const lateMaxNs = [100e6, 100e6, 100e6, 5e9] as const;
 const duplicateMaxNs = 10e6;
-/** The maximum delay of an out-of-order TCP segment, in nanoseconds. After this long, the sender retransmits the segment. */
+/**
+ * The maximum delay of an out-of-order TCP segment, in nanoseconds. Longer delays are not simulated, because a real sender would have retransmitted
+ * the segment by then.
+ */
 const segmentLateMaxNs = 200e6;
 
 /** One direction of a link between two hosts. */
@@ -31,7 +37,7 @@ export class VirtualLink {
   } satisfies LinkTraffic;
   /** The ports on `to` that `from` has connected to. */
   readonly ports = new Set<number>();
-  /** The time at which the bandwidth queue will be empty. */
+  /** The time at which a bandwidth-limited link will have finished sending everything queued so far. */
   queueEndNs = 0;
   readonly #conditions = new Map<string, LinkCondition>();
   /** This link's random number generator. Each link has its own, so traffic on one link does not perturb another link's random sequence. */
@@ -107,8 +113,11 @@ export class Degradation {
   }
 
   /**
-   * Picks a random reordering delay for a TCP segment. Returns 0 if the segment is on time, or null if it is lost. Duplicates are only counted,
-   * because the receiver would discard them. The bandwidth queue never drops segments, because TCP senders throttle themselves.
+   * Decides what a degraded link does to a TCP segment. Returns null if the segment is lost, its extra delay in nanoseconds if it is reordered, and 0
+   * otherwise.
+   *
+   * A duplicate is counted in the statistics but not delivered, because TCP would discard it. A bandwidth limit never causes a loss, because TCP
+   * senders slow down instead.
    */
   segmentLateNs(): number | null {
     const { traffic } = this.#link;

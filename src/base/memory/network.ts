@@ -26,13 +26,15 @@ export interface MemoryNetwork {
   /** Undoes one cut. Connections resume at their next retransmission, not immediately. */
   heal(from: string, to: string): void;
   /**
-   * Degrades a link until `restore` is called for the same fault. Conditions are cumulative. Messages already in flight are not affected.
+   * Applies `condition` (delay, loss and so on) to a link until `restore` is called with the same `fault` name. Several conditions can be active at
+   * once. Messages already in flight are not affected.
    *
-   * On `Network` connections, a degraded link can lose, duplicate and reorder messages as if they were datagrams. This deliberately violates the
-   * `Network` contract, so use it only between programs that tolerate it, such as the Raft library's peers, and not for client calls. It affects
-   * whole messages (the data passed to a single `write`), never connection setup or teardown. Delays and bandwidth limits preserve message order.
+   * On connections opened through the `Network` interface, the data of each `write` is treated like a datagram: it can be lost, duplicated or
+   * reordered as a whole. Connection setup and teardown are exempt, and delays and bandwidth limits alone preserve order. `Network` normally promises
+   * an ordered, reliable stream, so use this only between programs that tolerate the violation, such as the Raft library's peers. Do not use it for
+   * client calls.
    *
-   * On sockets, the same conditions only cause delays, because lost data is retransmitted as in TCP.
+   * On connections opened through the `Sockets` interface, the same conditions only cause delays, because lost data is retransmitted as in TCP.
    */
   degrade(fault: string, from: string, to: string, condition: LinkCondition): void;
   restore(fault: string, from: string, to: string): void;
@@ -115,7 +117,10 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
   const settings = { ...defaults, ...options };
   const hosts = new Map<string, Host>();
   const links = new Map<string, Map<string, VirtualLink>>();
-  /** Maps each address that `readdress` has assigned or released to its host's name, or to null if the address is unused. */
+  /**
+   * Address changes made by `readdress`. Maps a newly assigned address to its host's name, and an abandoned address to null. Any address not listed
+   * here is simply a host's name.
+   */
   const readdressed = new Map<string, string | null>();
 
   const decide =
@@ -128,7 +133,7 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
     traffic.sent += 1;
     const delayNs = link.cuts > 0 ? lostTransmission : decide(link, kind, byteCount);
     if (delayNs === lostTransmission) traffic.dropped += 1;
-    // A degraded link does not delay acknowledgements, because they take no time in this model.
+    // Acknowledgements are modelled as instantaneous, so they are exempt from the delays that faults add.
     if (degradation === null || delayNs === lostTransmission || kind === 'acknowledge') return delayNs;
     return delayNs + degradation.extraDelayNs(clock.nowNs(), byteCount);
   };
@@ -148,7 +153,10 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
     giveUpNs: settings.giveUpMs * 1e6,
     repairsLosses: false,
   };
-  /** The `Wire` for socket connections. Segments lost on a degraded link are retransmitted. Connections within a host bypass the links. */
+  /**
+   * The network as seen by `Sockets` connections. Unlike on `Network` connections, data dropped by a packet-loss fault is retransmitted. Traffic
+   * within one host is never affected by network faults.
+   */
   const socketWire: Wire = {
     ...wire,
     repairsLosses: true,
@@ -340,7 +348,8 @@ function openConnection<End extends ClientEnd>(
     if (listener === undefined) fail('ECONNREFUSED', 'nothing listens there');
     else {
       const server = listener.answer(new Pipe(wire, route.back, route.there), client);
-      // The server process may have died since it responded, in which case its host no longer recognizes the connection.
+      // The listener may have gone away while its handshake reply was in flight, for example because the process died. If so, close the server end,
+      // so that the client's next segment is answered with a reset.
       if (listeners?.get(route.address.port) !== listener) server.leave(false);
       client.opened(server);
     }

@@ -21,7 +21,10 @@ export class VirtualProcess {
   readonly name: string;
   readonly #clock: Schedule;
   readonly #uncaught: ((error: unknown) => void) | null;
-  /** Runs the events of a process that is unaware of virtual time, such as an ordinary Node.js program. Null for all other processes. */
+  /**
+   * The wrapper through which each event runs if the process is unaware of virtual time, as an ordinary Node.js program is. Null for all other
+   * processes, whose events are called directly.
+   */
   enter: Enter | null = null;
   onEnd: (() => void) | null = null;
   #state: 'running' | 'paused' | 'resuming' | 'dead' = 'running';
@@ -40,7 +43,10 @@ export class VirtualProcess {
     return this.#state !== 'dead';
   }
 
-  /** The true time as seen by the process. It advances during blocking calls even though the simulation clock does not. */
+  /**
+   * The current simulation time for this process, without clock skew. A blocking call returns instantly but adds its duration to this value, so it
+   * can be ahead of the simulation's clock.
+   */
   get nowNs(): number {
     return Math.max(this.#clock.nowNs(), this.#waitsUntilNs);
   }
@@ -109,7 +115,7 @@ export class VirtualProcess {
       action();
     } catch (error) {
       if (this.#uncaught === null || error instanceof WorldError) throw error;
-      // The process may have exited before it threw.
+      // Ignore the error if the process had already exited when it threw.
       if (this.alive) this.#uncaught(error);
     }
   }

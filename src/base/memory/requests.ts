@@ -30,8 +30,8 @@ export function networkRequestServer(network: Network): RequestServer {
 }
 
 /**
- * The client side of `networkRequestServer`. A request is written only once the connection is open, so a refused connection means the request was
- * never sent.
+ * Creates a client for `networkRequestServer`. It writes a request only once the connection is open. A `connection-refused` error therefore
+ * guarantees that the request was never sent.
  */
 export function networkRequestClient(network: Network, clock: Clock): RequestClient {
   const idle = new Map<string, ClientConnection[]>();

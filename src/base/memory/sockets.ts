@@ -118,7 +118,7 @@ type News = 'received' | 'ended' | 'failed' | 'drained';
 
 /** One end of a connection. Models both the program's socket and the kernel state behind it. */
 export class SocketEnd implements Socket, PipeEnd {
-  /** The kernel's view of the connection state. The program's view may lag behind. */
+  /** The connection state in the simulated kernel. The program learns of a change only later, through an event. */
   state: 'connecting' | 'open' | 'closed' = 'connecting';
   bufferedBytes = 0;
   readonly process: VirtualProcess;
@@ -132,7 +132,7 @@ export class SocketEnd implements Socket, PipeEnd {
   #peer: SocketEnd | null = null;
   /** Bytes written by the program but not yet accepted by the kernel. */
   readonly #unsent: Uint8Array[] = [];
-  /** The number of bytes in the kernel buffers that the peer program has not yet read. */
+  /** The number of bytes that this end has passed to the kernel and that the peer program has not yet read. It limits how much more can be sent. */
   #heldBytes = 0;
   /** Whether the program has written more than the kernel could accept and is waiting for the `drained` event. */
   #isBlocked = false;
@@ -216,8 +216,8 @@ export class SocketEnd implements Socket, PipeEnd {
   }
 
   /**
-   * Detaches the socket from its dead process. If `end` is true, the kernel closes the connection. Otherwise the host has lost power and the peer is
-   * not notified.
+   * Detaches the socket from its dead process. Pass true for `end` if only the process died: the kernel then closes the connection. Pass false if the
+   * host lost power: the peer is then not notified.
    */
   leave(end: boolean): void {
     if (end) this.close();
@@ -363,7 +363,10 @@ export class SocketEnd implements Socket, PipeEnd {
     }
   }
 
-  /** Reads up to 64 KiB of received bytes for the program, with an occasional short read. This frees the same amount of buffer space for the peer. */
+  /**
+   * Returns up to 64 KiB of received bytes for the program, and occasionally fewer than are available, to simulate a short read. Reading frees buffer
+   * space, so the peer can send more.
+   */
   #read(): Uint8Array {
     const unread = this.#unread;
     let count = 1;

@@ -18,7 +18,10 @@ import { networkRequestClient, networkRequestServer } from './requests.ts';
 /** A simulated world of hosts, fully determined by a single seed. */
 export interface MemoryWorld {
   readonly clock: VirtualClock;
-  /** A random stream for the code that drives the simulation. Drawing from it does not affect the simulated world. */
+  /**
+   * A random stream for the code that drives the simulation, such as a test. It is separate from the streams of the network and disks, so drawing
+   * from it does not change their random choices.
+   */
   readonly random: Random;
   readonly network: MemoryNetwork;
   /** Returns the named host, creating it on first use. Clients must not share a host with a node. */
@@ -30,8 +33,10 @@ export interface MemoryHost {
   readonly name: string;
   readonly disk: MemoryDisk;
   /**
-   * Starts a process on the host and returns the interfaces it uses. The previous process must be dead. `uncaught` receives errors thrown by the new
-   * process and must call `crash`. If `uncaught` is omitted, such an error aborts the simulation.
+   * Starts a process on the host and returns its clock, disk, network and other interfaces. The previous process must be dead.
+   *
+   * `uncaught` receives errors thrown by the new process, and must kill the process by calling the host's `crash`. If `uncaught` is omitted, such an
+   * error aborts the simulation.
    */
   start(uncaught?: (error: unknown) => void): HostPorts;
   /** Kills the process, like SIGKILL. Written data survives, even if it was not synced. Peers see their connections close. */

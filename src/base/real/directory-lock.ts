@@ -6,16 +6,20 @@ import { type DirectoryLock, directoryInUse } from '../disk.ts';
 import { asChaosError, type Callback, failure, success } from '../errors.ts';
 
 /**
- * Locks a directory by listening on a Unix socket inside it, named `lock-<generation>`. The kernel closes the socket when the holder dies, so a new
- * process can tell immediately whether the holder is alive, even from another container. Processes on other machines that share the file system are
- * not detected.
+ * Locks a directory by listening on a Unix socket inside it. The kernel closes the socket when the holder dies, so a new process can tell immediately
+ * whether the holder is alive, even from another container. Processes on other machines that share the file system are not detected.
  *
- * Only one process may take over from a dead holder, so a socket is never renamed or reused. Instead, a process creates the next generation's name
- * with `link`, which can succeed for only one process. The highest generation holds the lock. Its file is kept after release, because a process with
- * a stale directory listing could otherwise acquire an older generation. Only the holder deletes older files. A slow process may recreate an old
- * generation, but detects this when it lists the directory again.
+ * Only one process may take over from a dead holder, so a socket's name is never reused. Instead, sockets are numbered by generation (`lock-1`,
+ * `lock-2`, ...), and the highest generation holds the lock. To acquire it, a process:
  *
- * Many programs cannot copy sockets, so `release` replaces the socket with an empty file. A holder that is killed leaves its socket behind.
+ * 1. Finds the highest generation N and checks that nobody is listening on it.
+ * 2. Creates `lock-<N+1>` with `link`, which succeeds for only one process.
+ * 3. Lists the directory again, and starts over if a higher generation exists. This catches a slow process that has recreated an old, deleted
+ *    generation.
+ * 4. Deletes the older files. Only the holder may do this.
+ *
+ * The highest file is kept after release. Otherwise step 3 would not stop a process that acts on a stale listing. Many programs cannot copy sockets,
+ * so `release` replaces the socket with an empty file. A holder that is killed leaves its socket behind.
  */
 export function lockDirectory(directory: string, done: Callback<DirectoryLock>): void {
   acquire(directory).then(
@@ -51,11 +55,15 @@ async function acquire(directory: string): Promise<Held> {
   }
 }
 
-/** Checks whether the process that created this generation holds the lock. If it does, removes the files of all older generations. */
+/**
+ * Checks whether the caller, which has just created the lock file numbered `generation`, holds the lock. It does if no higher-numbered file exists,
+ * in which case all older lock files are removed.
+ */
 async function isHolder(directory: string, generation: number): Promise<boolean> {
   const name = `lock-${generation}`;
   if (Math.max(...(await generations(directory))) > generation) {
-    // A higher generation exists, so this one was already used and removed, and other processes have held the lock since.
+    // A higher-numbered lock file exists. This process was slow and has merely recreated an old file that a later holder had deleted, so it does not
+    // hold the lock.
     await removed(join(directory, name));
     return false;
   }
@@ -64,15 +72,18 @@ async function isHolder(directory: string, generation: number): Promise<boolean>
   return true;
 }
 
-/** Lists the generations of all locks in a directory. A small directory is read in a single system call, so the list is consistent. */
+/**
+ * Returns the number N of each `lock-N` file in a directory. A small directory is read in a single system call, so the result is a consistent
+ * snapshot.
+ */
 async function generations(directory: string): Promise<number[]> {
   const names = await fs.promises.readdir(directory);
   return names.flatMap((name) => lockName.exec(name)?.slice(1).map(Number) ?? []);
 }
 
 /**
- * Creates the socket for a generation, or returns null if another process won the race. The socket starts listening before it is linked to its final
- * name.
+ * Creates the socket `lock-<generation>`, or returns null if another process won the race. The socket starts listening under a temporary name and is
+ * then hard-linked to its final name, so other processes never mistake it for a dead holder's socket.
  */
 async function claim(directory: string, generation: number): Promise<Server | null> {
   const name = `lock-${generation}.${randomBytes(8).toString('hex')}`;
@@ -84,7 +95,8 @@ async function claim(directory: string, generation: number): Promise<Server | nu
   } catch (error) {
     await closed(server);
     await removed(join(directory, name));
-    // EEXIST: another process won the race. ENOENT: a holder removed the temporary file.
+    // Both codes mean that the race is lost. EEXIST: another process created this lock file first. ENOENT: another process acquired the lock and
+    // deleted our temporary socket while cleaning up.
     if (codeOf(error) === 'EEXIST' || codeOf(error) === 'ENOENT') return null;
     throw error;
   }
@@ -103,7 +115,8 @@ function listening(directory: string, name: string): Promise<Server> {
       server.once('error', reject);
       server.listen({ path }, () => {
         server.off('error', reject);
-        // Any later server error is just a failure to accept a connection. Processes probing the lock still connect successfully.
+        // Ignore errors from here on: they only mean that `accept` failed. The lock still works, because the kernel completes another process's
+        // `connect` without it, and that is all a liveness check needs.
         server.on('error', () => {});
         resolve(server);
       });
@@ -153,11 +166,13 @@ async function free({ server, file, inode }: Held): Promise<void> {
   const empty = `${file}.${randomBytes(8).toString('hex')}`;
   try {
     await fs.promises.writeFile(empty, '', { mode: 0o600 });
-    // Replace the file only if it is still this lock's socket. Another node may be using a new directory at the same path.
+    // Replace the file only if it is still this lock's socket. The directory may have been deleted and recreated, and the file may now be another
+    // node's lock.
     if ((await inodeOf(file)) === inode) await fs.promises.rename(empty, file);
     else await removed(empty);
   } catch {
-    // If the directory was removed or the disk is full, leave the socket as it is. It will look as if the holder was killed.
+    // If the socket cannot be replaced (the directory was removed or the disk is full), leave it. That is harmless: the next process treats it like
+    // the socket of a killed holder.
     await removed(empty).catch(() => {});
   }
   await closed(server);

@@ -26,7 +26,8 @@ export function rememberingLookup(): LookupFunction {
       dns.lookup(host, options, (...answer) => {
         waiting.delete(key);
         const [error] = answer;
-        // Only EAI_AGAIN means that no name server responded. Any other error, such as an unknown host, is a real answer.
+        // Fall back to the cached address only on EAI_AGAIN, which means that no name server responded. Any other error, such as an unknown host, is
+        // passed on to the caller.
         const isAnswer = error?.code !== 'EAI_AGAIN';
         if (error === null) known.set(key, answer);
         else if (isAnswer) known.delete(key);

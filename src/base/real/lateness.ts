@@ -23,7 +23,7 @@ export function latenessMeter(onTick: () => void = () => undefined): LatenessMet
   let timer = setTimeout(tick, periodMs).unref();
   return {
     takeWorstMs: () => {
-      // `look` also measures a timer that is overdue but has not fired yet.
+      // Take one more sample first, so that a timer that is overdue but has not fired yet is included.
       look();
       const taken = worstMs;
       worstMs = 0;

@@ -5,7 +5,7 @@ import { pipeline } from 'node:stream';
 import { present } from '../assert.ts';
 import { asChaosError, ChaosError } from '../errors.ts';
 
-/** The response to a request. The server itself rejects non-GET and cross-origin requests. */
+/** The response that a handler returns. Handlers never see non-GET or cross-origin requests, because the server rejects them first. */
 export interface LoopbackResponse {
   readonly status: number;
   readonly type: string;
@@ -57,9 +57,11 @@ export function errorAnswer(status: number, code: string, message: string): Loop
 }
 
 /**
- * Returns an error response if the request must be rejected, or null if it is allowed. Pages from other origins must not be able to read from this
- * server. Browsers identify such requests with the `Origin` header. A DNS rebinding attack puts the page's host name in the `Host` header, so that
- * header must be a loopback name. Any port is accepted, because the user may be connecting through a tunnel.
+ * Returns an error response if the request must be rejected, or null if it is allowed. Two checks keep other websites from reading from this server:
+ *
+ * - The `Origin` header, if present, must be this server's own origin.
+ * - The `Host` header must be a loopback name. This defeats DNS rebinding, in which the header holds the attacker's domain. Any port is accepted,
+ *   because the user may be connecting through a tunnel.
  */
 function refusalOf({ method, headers }: IncomingMessage): LoopbackResponse | null {
   if (method !== 'GET') return errorAnswer(405, 'bad-method', 'there is nothing here but to GET');

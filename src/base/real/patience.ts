@@ -6,8 +6,8 @@ const mostPatience = 10;
 const lookMs = 250;
 
 /**
- * Creates a deadline for the harness's helpers, such as containers and threads. On an overloaded machine, the deadline stretches in proportion to the
- * number of processes waiting for a CPU.
+ * Creates a deadline for waiting on something that the harness has started, such as a container or a thread. On an overloaded machine, the timeout is
+ * multiplied by the load average per CPU, up to a factor of 10.
  */
 export function patientDeadline(timeoutMs: number, slowdown = slowdownByLoad): Deadline {
   let leftMs = timeoutMs;
@@ -33,7 +33,7 @@ export function patientTimeout(timeoutMs: number, expire: () => void, slowdown =
   return () => clearTimeout(timer);
 }
 
-/** The one-minute load average per CPU, clamped to the range from 1 to `mostPatience`. */
+/** The one-minute load average per CPU, clamped to the range from 1 to 10. */
 function slowdownByLoad(): number {
   const [processes = 0] = loadavg();
   return Math.min(mostPatience, Math.max(1, processes / availableParallelism()));

@@ -73,15 +73,15 @@ function startCall(
     headers:
       body === undefined ? {} : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) },
   });
-  // If this process was busy, the response may have arrived but not yet been read. `soon` gives Node a chance to read it before the call is
-  // abandoned.
+  // On timeout, let Node process pending I/O once before failing the call. If this process was busy, the response may have arrived in time and just
+  // not been read yet.
   const timer = clock.setTimer(timeoutMs, () =>
     clock.soon(() => {
       if (!settled) abandon('timeout', `no answer within ${timeoutMs} ms`);
     }),
   );
   sent.on('socket', (socket: Socket) => {
-    // A reused connection does not emit `connect` again, so waiting for that event would leak listeners.
+    // Wait for `connect` only on a new connection. A reused one never emits it again, so the listener would leak.
     connected = !socket.connecting;
     if (connected) return;
     socket.once('connect', () => {

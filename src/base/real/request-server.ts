@@ -42,7 +42,7 @@ function receive(request: IncomingMessage, response: ServerResponse, handler: Ap
     if (length <= requestBodyLimitBytes) chunks.push(chunk);
     else if (!response.headersSent) refuse(response, tooLargeResponse());
   });
-  // This error means that the client disconnected before its request was complete. The request had no effect and needs no answer.
+  // Ignore the error: it means that the client disconnected before its request was complete. The request had no effect and needs no answer.
   request.on('error', () => {});
   request.on('end', () => {
     if (response.headersSent) return;

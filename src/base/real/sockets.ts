@@ -18,8 +18,8 @@ export interface SocketKind {
   /** The event emitted when the connection is ready for use. */
   readonly opened: 'connect' | 'secureConnect';
   /**
-   * Returns the handler for accepted sockets. Once the peer has authenticated, the handler calls `opened` with the accepted socket and the socket to
-   * use from then on. With TLS, the second socket is the encrypted one.
+   * Returns a function that authenticates the peer of each accepted TCP socket. On success, that function calls `opened` with two sockets: the
+   * accepted one, and the one that carries the data. With TLS, the second is the encrypted wrapper; with plain TCP, they are the same.
    */
   acceptor(opened: (accepted: Socket, used: Socket) => void): (accepted: Socket) => void;
   /** Returns the authenticated names from the peer's certificate (`Connection.peerNames`). Called once, when the socket opens. */
@@ -28,9 +28,12 @@ export interface SocketKind {
 }
 
 /**
- * Creates a `Network` backed by Node sockets. Nagle's algorithm is disabled because callers already batch small writes. `close` flushes pending data,
- * but gives up if the peer accepts nothing for one second. Accepted connections are reported before the peer has authenticated, but carry no data
- * until it has. Buffers must not be modified after they are written.
+ * Creates a `Network` backed by Node sockets.
+ *
+ * - Nagle's algorithm is disabled because callers already batch small writes.
+ * - `close` flushes pending data, but gives up if the peer accepts nothing for one second.
+ * - A listener's `accept` callback runs before the TLS handshake, but no data is sent or received until the peer has authenticated.
+ * - Buffers must not be modified after they are written.
  */
 export function socketNetwork(kind: SocketKind): Network {
   const lookup = rememberingLookup();
@@ -94,7 +97,8 @@ export function listenAt(
   server.once('error', onListenError);
   server.listen({ host: address.host, port: address.port }, () => {
     server.off('error', onListenError);
-    // Once the server is listening, an error only means that a single connection could not be accepted. The affected client will notice.
+    // Ignore errors once the server is listening. They only mean that a single connection could not be accepted, and that client sees the failure
+    // itself.
     server.on('error', () => {});
     const bound = present(server.address() as AddressInfo | null, 'a server that listens has an address');
     const close = (): void => {
@@ -113,9 +117,7 @@ class SocketConnection implements Connection {
   #socket: Socket;
   #events: ConnectionEvents | null = null;
   #open = false;
-  /**
-   * Bytes written to an accepted connection before the peer has authenticated. They are sent after authentication, and the field is then set to null.
-   */
+  /** Buffers writes to an accepted connection until the peer has authenticated, when they are sent. Null after that, and for outgoing connections. */
   #early: Uint8Array[] | null = null;
   #closing = false;
   #broken: ChaosError | null = null;
@@ -151,7 +153,10 @@ class SocketConnection implements Connection {
     if (early.length > 0) this.write(...early);
   }
 
-  /** Called when an accepted connection's socket closes. Reports `closed` if the peer had not yet authenticated. */
+  /**
+   * Called when an accepted connection's socket closes. Emits the `closed` event if the peer never authenticated. After authentication, the regular
+   * socket handlers emit it instead.
+   */
   unproved(): void {
     if (!this.#open && !this.#closing) this.#events?.closed(this.#broken);
   }
@@ -175,7 +180,7 @@ class SocketConnection implements Connection {
     this.#socket.on('data', (chunk: Buffer) => {
       if (!this.#closing) this.#events?.received(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
     });
-    // The peer has closed the connection. Report this immediately, because the peer would not receive any further writes.
+    // The peer has closed its side and would not receive any further writes. Report `closed` now rather than when our side has finished closing.
     this.#socket.on('end', () => {
       if (this.#closing) return;
       this.#finish();

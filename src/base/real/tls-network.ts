@@ -25,7 +25,10 @@ interface Proof extends ValidTime {
 export function tlsNetwork(initial: TlsOptions): TlsNetwork {
   let proof = proofOf(initial);
   const servers: Server[] = [];
-  /** The open connections. Each entry holds the certificates this node used and a function that closes the connection. */
+  /**
+   * The open connections, tracked so that they can be closed when a replaced certificate expires. Each entry holds the certificates that this node
+   * used for the connection, and a function that closes it.
+   */
   const made = new Set<{ readonly by: Proof; readonly end: () => void }>();
 
   /**
@@ -77,7 +80,8 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
     };
     const connection = network.connect(address, { ...events, closed });
     const end = (): void => {
-      // Report `closed` before actually closing, so that the caller sends any further writes on its next connection.
+      // Emit the `closed` event before closing the socket. The caller then stops writing to this connection, instead of writing data that would be
+      // dropped.
       closed(null);
       connection.close();
     };
@@ -115,7 +119,8 @@ const systemCode = /^E[A-Z\d]+$/;
 function proofOf(options: TlsOptions): Proof {
   const { certificate, key, authority } = options;
   try {
-    // `certificatesOf` throws on an invalid certificate. The TLS library would silently ignore it and then trust no peer.
+    // Parse the CA certificates ourselves so that an invalid one causes an error here. The TLS library would silently ignore it and then trust no
+    // peer.
     const authorities = certificatesOf(authority);
     const secureContext = createSecureContext({ cert: certificate, key, ca: authority, minVersion: 'TLSv1.3' });
     const chain = certificatesOf(certificate);
@@ -134,15 +139,15 @@ function proofOf(options: TlsOptions): Proof {
   }
 }
 
-/** Parses all certificates in a PEM string. Throws if the first one is invalid or if there are none. */
+/** Parses all certificates in a PEM string. Throws if any of them is invalid or if there are none. */
 function certificatesOf(pem: string): readonly X509Certificate[] {
   const texts = pem.match(/-----BEGIN [^-]*CERTIFICATE-----[^-]+-----END [^-]*CERTIFICATE-----/g) ?? [pem];
   return texts.map((text) => new X509Certificate(text));
 }
 
 /**
- * Returns a certificate's DNS names, or its common name if it has none. Returns an empty list if any name is ambiguous, which OpenSSL indicates by
- * quoting it.
+ * Returns a certificate's DNS names, or its common name if it has none. OpenSSL quotes a name that contains special characters, such as a comma. Such
+ * a list cannot be split safely, so the result is then empty.
  */
 function namesOf(certificate: X509Certificate | undefined): readonly string[] {
   if (certificate === undefined || certificate.subjectAltName?.includes('"')) return [];

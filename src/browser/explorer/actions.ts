@@ -4,7 +4,7 @@ import type { DiagramStep } from '../../model/model.ts';
 import { byId } from '../dom.ts';
 import { make } from './make.ts';
 
-/** The SVG path of a 16x16 icon for each kind of action. Actions are listed in this order. */
+/** The SVG path of a 16x16 icon for each kind of action. The order of the keys is also the order in which the page lists a node's actions. */
 const signs: Readonly<Record<DiagramStep['kind'], string>> = {
   deliver: 'M2,4h12v8h-12z M2,4l6,5l6,-5',
   timeout: 'M8,2a6,6 0 1 0 0.01,0z M8,5v3l2,2',

@@ -10,7 +10,7 @@ let lifelines: readonly string[] = [];
 /** The currently displayed state and the path to it. Null while the first state is loading. */
 let place: PlaceAnswer | null = null;
 let search: SearchAnswer | null = null;
-/** Counts state requests so that stale responses can be ignored. */
+/** The sequence number of the latest request for a state. A response to an earlier request is ignored. */
 let requests = 0;
 
 async function ask<Answer>(path: string): Promise<Answer> {
@@ -106,7 +106,10 @@ function onKey(event: KeyboardEvent): void {
   event.preventDefault();
 }
 
-/** The arrow keys move between actions. All other keys are shortcuts, which the user can turn off. */
+/**
+ * Returns the handler for a key press, or undefined if there is none. The up and down arrows move through the list of actions. All other keys work
+ * only if the user has shortcuts enabled.
+ */
 function actionFor(key: string): (() => unknown) | undefined {
   const buttons = actionButtons();
   const at = placeOfFocus(buttons);

@@ -22,7 +22,7 @@ export function drawState(place: PlaceAnswer, lifelines: readonly string[]): voi
   drawDiagram(place.diagram);
 }
 
-/** Describes the current step and what it has changed, also for screen readers. */
+/** Shows the current step and what it changed, plus the number of next actions for screen readers. */
 function drawNow({ path, withinBoundary, changes, actions }: PlaceAnswer): void {
   const at = path.length - 1;
   const titles = ['Choose where to begin.', 'The beginning.'];

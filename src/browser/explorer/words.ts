@@ -1,8 +1,8 @@
 import type { PropertyHere } from '../../model/explorer/api.ts';
 
 /**
- * Describes a property in the current state. Returns null if there is nothing to report, for example if the property holds as expected. `step` is the
- * current step number.
+ * Returns a note such as `broken at step 3` or `holds here` for a property on the displayed path. `step` is the current step number. Returns null if
+ * the path has not decided the property yet, for example if an invariant has held so far.
  */
 export function wordsHere(
   { expectation, holds, decidedAt }: PropertyHere,

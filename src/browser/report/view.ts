@@ -43,8 +43,8 @@ function showRange(text: string): void {
 }
 
 /**
- * Zooms all charts and lanes to the range from `from` to `to`, in seconds. Lanes are the node and client rows; they are zoomed by scaling and
- * shifting their inner SVG element.
+ * Zooms the page to the time range from `from` to `to`, in seconds. This covers the charts and the timeline rows of nodes and clients. The rows are
+ * zoomed by scaling and shifting their inner SVG element.
  */
 function show(from: number, to: number): void {
   const width = Math.min(data.end, Math.max(data.end / 2000, to - from));
@@ -64,7 +64,10 @@ function show(from: number, to: number): void {
   drawLabels();
 }
 
-/** Positions each lane label within the visible part of its bar, shortening or hiding labels that do not fit. Also draws the time axis. */
+/**
+ * Keeps the label of each timeline bar within the part of the bar that is visible at the current zoom. Labels that do not fit are shortened or
+ * hidden. Also draws the time axis.
+ */
 function drawLabels(): void {
   const axis = document.querySelector('svg.axis');
   if (axis === null) return;

@@ -4,10 +4,11 @@ import { outcomes, type Transactions } from './transactions.ts';
 import { none, type Versions } from './versions.ts';
 
 /**
- * The externally visible reads and writes of register transactions, in columnar form. If a transaction writes a key several times, only its last
- * write counts. A read is ignored if the same transaction has already written the key.
+ * The reads and writes through which register transactions affect each other, stored as flat integer arrays. If a transaction writes a key several
+ * times, only its last write counts. A read is ignored if the same transaction has already written the key.
  *
- * A *state* of a key is either one of its versions or its initial state. States are numbered with all versions first, followed by the initial states.
+ * A *state* is anything that a key can hold: a written value (a version) or the key's initial value. With V versions in total, states 0 to V - 1 are
+ * the versions, and state V + k is the initial state of key k.
  */
 export interface Accesses {
   /**

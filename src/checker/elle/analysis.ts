@@ -8,14 +8,17 @@ import { none } from './versions.ts';
 /** Adds an anomaly to the result. `describe` is called only if the anomaly will be listed rather than merely counted. */
 export type Report = (kind: string, describe: () => Omit<Anomaly, 'kind'>) => void;
 
-/** The result of searching for a transaction order that satisfies all requested consistency models. */
+/** The result of searching for an order of the transactions that explains every read and satisfies all requested consistency models. */
 export type Ruling =
   /**
-   * A valid order exists. If `isSerial` is true, the order is serial, which rules out cycles of any kind. `dependencies` is the number of reads that
-   * depend on a write.
+   * A valid order exists. If `isSerial` is true, the transactions run one at a time in that order, so there is no need to search for dependency
+   * cycles. `dependencies` is the number of reads of keys that some transaction wrote.
    */
   | { readonly kind: 'holds'; readonly isSerial: boolean; readonly dependencies: number }
-  /** No valid order exists. `anomaly` is the proof, or null if the cycle search will find it anyway. */
+  /**
+   * No valid order exists. `anomaly` describes the cycle that proves it. It is null if the dependency graph itself has a cycle, because the separate
+   * cycle search reports that.
+   */
   | { readonly kind: 'violated'; readonly anomaly: Anomaly | null }
   | { readonly kind: 'undecided'; readonly why: string };
 
@@ -30,9 +33,10 @@ export interface Analysis {
   /** Reports violations of session guarantees. */
   reportSessions(report: Report): void;
   /**
-   * Returns a predicate that checks whether a version of the key survived, meaning that one of `reads` observed it or may have observed a later
-   * version. An acknowledged write is lost if its version did not survive. Returns null if several transactions may have written the same value to
-   * the key.
+   * Returns a predicate for detecting lost writes to `key`, given its final `reads`. The predicate is true for a version if one of the reads returned
+   * that version or a possibly later one. An acknowledged write for which it is false was lost.
+   *
+   * Returns null if several transactions may have written the same value to the key, because its reads then prove nothing.
    */
   keptBy(key: number, reads: readonly number[]): ((version: number) => boolean) | null;
   /** Describes what a read returned, such as `x = [1 2]`. */
@@ -45,13 +49,15 @@ export interface Analysis {
    */
   readonly rule: ((request: ResolvedOptions, quickly: boolean) => Ruling) | null;
   /**
-   * Expands a component's transactions into individual operations, as required for weak isolation levels. `order` is the assumed order of unobserved
-   * writes. Null for registers, whose isolation levels are decided by `rule`.
+   * Expands a strongly connected component of the dependency graph so that each read and append is a node of its own. Weak isolation levels need
+   * this, because they depend on which operation saw or missed a write. `order` is the order to assume for appends that no read observed.
+   *
+   * Null for register histories, where these levels are decided by searching for a transaction order (`rule`).
    */
   readonly unfold: ((subgraph: Subgraph, order: UnreadOrder | null) => Subgraph) | null;
   /**
-   * Returns a component's unobserved writers, grouped by key. A writer is unobserved if no read shows its write. Only keys with several such writers
-   * are included.
+   * Finds writes whose order is unknown because no read observed them. Returns one entry for each key that at least two transactions in the strongly
+   * connected component wrote in this way.
    */
   unreadWriters(subgraph: Subgraph): UnreadWriters[];
   /** Returns a clause that explains why one transaction precedes another, or null if there is no edge of this kind between them. */
@@ -90,7 +96,10 @@ export function isCommitted(transactions: Transactions, transaction: number): bo
   return transactions.outcomes[transaction] === outcomes.ok;
 }
 
-/** Describes a sequence of micro-operations by one process, in order. `did` describes a single micro-operation. */
+/**
+ * Describes a session anomaly as a sequence of reads and writes by one process, such as `Process 1 wrote 2 to x in T3, then read x = 1 in T5`. `did`
+ * describes a single read or write.
+ */
 export function describeSession(
   transactions: Transactions,
   micros: readonly number[],

@@ -2,8 +2,9 @@ import { noSuchName } from '../../base/errors.ts';
 import { scopes } from './cycle-classes.ts';
 
 /**
- * Maps each anomaly to the anomalies it implies within the same scope. For example, G0 is a G1c without reads (Adya 1999, Bailis et al. 2014,
- * Kingsbury and Alvaro 2020). Transactions here have no predicates, so G-single and G-nonadjacent also imply G2-item.
+ * Maps each anomaly to the more general anomalies that it is a special case of (Adya 1999, Bailis et al. 2014, Kingsbury and Alvaro 2020). For
+ * example, G0 is a G1c cycle without read dependencies. Transactions here have no predicate reads, so G-single and G-nonadjacent also imply G2-item.
+ * The `-process` and `-realtime` variants are derived from this table.
  */
 const implied: Readonly<Record<string, readonly string[]>> = {
   G0: ['G1c'],
@@ -51,14 +52,14 @@ export const sessionAnomalies: readonly string[] = [
 ];
 
 /**
- * Adya's snapshot isolation anomalies. They depend on when the database started each transaction, which a history does not record, so they can be
- * ruled out only if snapshot isolation holds.
+ * Adya's snapshot isolation anomalies. They cannot be detected directly, because they depend on when the database started each transaction, which a
+ * history does not record. The checker can only prove their absence, by showing that snapshot isolation holds.
  */
 export const snapshotAnomalies: readonly string[] = ['GSIa', 'GSIb', 'GSI'];
 
 /**
- * Anomalies with one variant per scope: data dependencies only, with process order, and with real-time order. Each is a kind of cycle or a group of
- * such kinds.
+ * Cycle anomalies that come in three variants. For example, a `G0` cycle uses only data dependencies, `G0-process` may also use the order of
+ * transactions within a process, and `G0-realtime` may also use real-time order.
  */
 const scopedAnomalies: readonly string[] = [
   'G0',
@@ -94,8 +95,8 @@ const graph: ReadonlyMap<string, readonly string[]> = new Map([
 ]);
 
 /**
- * Returns the anomalies implied by `name` in the scope at index `depth`. These include the same anomaly in the next wider scope, because a wider
- * scope contains all cycles of a narrower one.
+ * Returns the anomalies directly implied by one variant of `name`. `depth` selects the variant: 0 for plain, 1 for `-process` and 2 for `-realtime`.
+ * Each variant also implies the next (`G0` implies `G0-process`), because allowing more kinds of edges keeps all existing cycles.
  */
 function impliedIn(name: string, depth: number): string[] {
   const wider = depth + 1 < scopes.length ? [nameIn(name, depth + 1)] : [];

@@ -5,13 +5,19 @@ import type { SearchBudget } from './order-search.ts';
 import { Orders } from './read-axioms.ts';
 import { none } from './versions.ts';
 
-/** The maximum number of transaction chains tracked in one pass over the graph. Each chain needs one integer per node. */
+/**
+ * The maximum number of chains (sequences of causally ordered transactions) handled in one pass over the graph. This bounds memory use, since a pass
+ * needs one integer per node for each chain.
+ */
 const chainsAtOnce = 64;
 
 /**
- * Returns the write orders required by causal consistency (Biswas and Enea 2019). Transaction B *knows* transaction A if a path of reads and session
- * order leads from A to B. Takes `n * k` steps for `n` nodes and `k` transaction chains, such as sessions (AWDIT, Møldrup and Pavlogiannis 2025).
- * Returns null if the budget runs out.
+ * Infers which writes must precede which others under causal consistency (Biswas and Enea 2019). Transaction B *knows* transaction A if a path of
+ * reads-from and session-order edges leads from A to B. If B knows that A wrote a key but reads a different write of that key, A's write must be the
+ * earlier one.
+ *
+ * The transactions are first split into `k` causally ordered chains, such as sessions. The cost is then `n * k` steps for `n` graph nodes (AWDIT,
+ * Møldrup and Pavlogiannis 2025). Returns null if the budget runs out.
  *
  * `sorted` lists all nodes in topological order. `sessions` maps each transaction to its predecessor in the same session, or `none`.
  */
@@ -36,8 +42,8 @@ export function causalOrders(
 }
 
 /**
- * A partition of the transactions into chains. Each transaction either follows its chain predecessor in a session or read from it, so it knows all
- * earlier transactions in its chain.
+ * A partition of the transactions into chains. Within a chain, each transaction either comes next in the previous one's session or read from it. It
+ * therefore causally depends on all earlier transactions in its chain.
  */
 interface Chains {
   readonly count: number;
@@ -78,7 +84,10 @@ function chainsOf({ readBegins, reads, writers }: Accesses, sorted: Int32Array, 
   return { count, chains, places, members };
 }
 
-/** For each node and chain, computes the position of the latest transaction in the chain that the node knows, or 0 if it knows none. */
+/**
+ * Computes a vector clock for each node. Its entry for a chain is the position of the chain's latest transaction in the node's causal past, or 0 if
+ * there is none.
+ */
 function learn(
   known: Int32Array,
   width: number,
@@ -101,8 +110,8 @@ function learn(
 }
 
 /**
- * Infers write orders from what each reader knows. For each read and chain, finds the latest write to the same key that the reader knows. That write
- * must precede the write that was read.
+ * Infers the order of writes from the vector clocks. For each read of a key and each chain, finds the chain's latest write to that key in the
+ * reader's causal past. If the read returned a different write, the one found must precede it.
  */
 function compare(
   known: Int32Array,
@@ -127,7 +136,8 @@ function compare(
         const own = chains.chains[reader] === chain ? 1 : 0;
         const last = (known[reader * width + chain - first] as number) - own;
         const isKnown = state < initial ? (known[writer * width + chain - first] as number) : 0;
-        // If the writer of the observed version also knew this transaction, their order is already established.
+        // Skip this chain if the writer of the value that was read had already seen as much of it as the reader. The chain's writes are then already
+        // ordered before that value.
         if (last <= isKnown) continue;
         const latest = latestUpTo(last, row, ends[row] as number, rows, chains, writers);
         if (latest === none || latest === state) continue;
@@ -155,7 +165,10 @@ function latestUpTo(
   return low === begin ? none : (edges[low - 1] as number);
 }
 
-/** The table built by `writesByChain` groups its entries by key and chain. For each entry, returns the index at which its group ends. */
+/**
+ * Takes a table of writes sorted by key and then by chain. For each entry, returns the index just past the last entry with the same key and chain, so
+ * that callers can skip to the next group.
+ */
 function endsOf({ begins, edges }: Graph, { chains }: Chains, { writers }: Accesses): Int32Array {
   const ends = new Int32Array(edges.length);
   const chainAt = (row: number): number => chains[writers[edges[row] as number] as number] as number;

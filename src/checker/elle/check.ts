@@ -97,8 +97,9 @@ function judge(analysis: Analysis, request: ResolvedOptions): CheckerResult {
 }
 
 /**
- * Selects the cycles worth reporting. A cycle that relies on time order is omitted if the same problem exists without that order, unless the cycle
- * rules out additional models or nothing else was found.
+ * Drops redundant cycles from the report. A cycle is redundant if each of its process-order and real-time edges could be replaced by an rw edge,
+ * because it then repeats a plain dependency cycle. Such a cycle is still kept if it rules out a model that the other anomalies do not, or if it is
+ * forbidden and none of the others is.
  */
 function worthTelling(
   analysis: Analysis,

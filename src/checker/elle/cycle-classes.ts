@@ -18,7 +18,10 @@ export interface CycleClass {
   readonly twice: boolean;
   /** A bit mask of the edge kinds that may immediately precede an rw edge in the cycle. */
   readonly beforeRw: number;
-  /** Whether every transaction in the cycle must write something. The source of the anchor edge is exempt. */
+  /**
+   * Whether the cycle may pass only through transactions that write something. One read-only transaction is allowed: the one at which the `anchor`
+   * edge starts.
+   */
   readonly ofUpdates: boolean;
   /** Whether the cycle's nodes are individual operations rather than transactions (see `unfolded.ts`). */
   readonly isUnfolded: boolean;
@@ -40,9 +43,15 @@ const plain = { twice: false, beforeRw: any, ofUpdates: false, isUnfolded: false
 const unfolded = { ...plain, anchor: kinds.rw, isUnfolded: true, within: 'G-single' };
 
 /**
- * All cycle classes, most severe first. In the unfolded classes, transaction A misses a write by transaction B. A should have seen it, because A had
- * read (`wr`) or overwritten (`ww`) another of B's writes. With `back`, that read or overwrite may also come after the miss. With `onward`, other
- * transactions may lie between A and B.
+ * All cycle classes, most severe first.
+ *
+ * The classes built from `unfolded` look at individual operations. In each, transaction A misses one write by transaction B, although it depends on
+ * another of B's writes. The allowed edges say how it depends on that write:
+ *
+ * - `wr`: A read it before the miss.
+ * - `ww`: A overwrote it before the miss.
+ * - `back`: the read or overwrite may also come after the miss.
+ * - `onward`: the dependency may be indirect, through other transactions.
  */
 export const cycleClasses: readonly CycleClass[] = [
   { ...plain, name: 'G0', anchor: kinds.ww, allowed: ww },
@@ -59,14 +68,17 @@ export const cycleClasses: readonly CycleClass[] = [
   { ...plain, name: 'G2-item', anchor: kinds.rw, allowed: ww | wr | rw, twice: true },
 ];
 
-/** A bit mask of the edge kinds that each scope adds. */
+/** For each scope, a bit mask of the edge kinds that its cycles may use in addition to ww, wr and rw. */
 export const scopeEdges: Readonly<Record<Scope, number>> = {
   data: 0,
   process: 1 << kinds.process,
   realtime: (1 << kinds.process) | (1 << kinds.realtime),
 };
 
-/** The edge kind that every cycle in a scope must contain, as a single-bit mask. */
+/**
+ * For each scope, the edge kind that a cycle must contain to belong to it, as a bit mask. For example, a `realtime` cycle needs at least one
+ * real-time edge. The `data` scope requires none.
+ */
 export const scopeMark: Readonly<Record<Scope, number>> = {
   data: 0,
   process: 1 << kinds.process,

@@ -3,13 +3,16 @@ import { type Edge, type Graph, type KindName, kindNames, kinds, shortestPath } 
 import { none } from './versions.ts';
 
 /**
- * An edge between two transactions that is inferred rather than directly observed. It follows from reads that prove that a key's state `before`
- * preceded its state `after`.
+ * An edge between two transactions that no single read shows directly. It is deduced from the fact that a key must have held the value `before`
+ * earlier than the value `after`. Both are state numbers (see `Accesses`).
  */
 export interface InferredEdge extends Edge {
   readonly before: number;
   readonly after: number;
-  /** The transaction whose read proves the edge, or `none` if two transactions wrote the key concurrently. */
+  /**
+   * The transaction whose read forces this edge. It is `none` if the edge is instead forced by snapshot isolation's rule that two writers of a key
+   * must not overlap.
+   */
   readonly reader: number;
 }
 
@@ -24,16 +27,20 @@ export interface CycleEdge {
 
 export interface Inference extends InferredEdge {
   /**
-   * A path of transactions that proves the order of the two states. The path starts at the earlier state's writer. It ends at the reader if the
-   * reader observed the later state, or at the later state's writer if the reader observed the earlier state. Null if no path proves the order but
-   * the opposite order always creates a cycle.
+   * A path of dependent transactions that proves that `before` was written earlier than `after`. It starts at the writer of `before`. If `reader`
+   * read `after`, the path ends at `reader`. Otherwise it ends at the writer of `after`.
+   *
+   * Null if there is no such path, and the order is known only because the opposite order always leads to a cycle.
    */
   readonly by: readonly number[] | null;
 }
 
 /**
- * Converts a cycle of events into a cycle of transactions. `inferred` lists the inferred edges in discovery order. `before(edge)` returns the graph
- * without that edge or any later ones, so that no edge is used to explain itself.
+ * Converts a cycle in the event graph, where a transaction may have separate read and write nodes, into a cycle of transactions. Each inferred edge
+ * gets a proof.
+ *
+ * `inferred` lists the inferred edges in the order in which they were found. `before(i)` must return the graph as it was before edge `i` was added,
+ * so that the proofs are not circular.
  */
 export function linksOf(
   events: Events,
@@ -47,7 +54,8 @@ export function linksOf(
     return edge === undefined ? null : { ...edge, by: supportOf(events, edge, before(at)) };
   };
   const transactionAt = (node: number): number => transactionOf(events, node);
-  // Start the cycle at the first edge that leaves a transaction rather than a helper node, so that no path through helper nodes is split.
+  // An edge between two transactions may be routed through auxiliary nodes. Rotate the cycle to start at a transaction, so that no such edge is cut
+  // in two.
   const start = cycle.findIndex(({ from, kind }) => transactionAt(from) !== none && kind !== kinds.via);
   const links: CycleEdge[] = [];
   let open: Omit<CycleEdge, 'to'> | null = null;

@@ -18,7 +18,7 @@ import {
 } from './graph.ts';
 import { pathsBetween, topologicalOrder } from './reachability.ts';
 
-/** One edge of a cycle. Transaction numbers refer to the whole graph, not to the component. */
+/** One edge of a cycle. `from` and `to` are global transaction numbers, not the local numbers used within a strongly connected component. */
 export interface CycleStep {
   readonly from: number;
   readonly to: number;
@@ -38,8 +38,10 @@ const stepsToShorten = 2e7;
 const stepsToFind = 1e9;
 
 /**
- * Search state flags that describe the path so far. `mayGoOnByRw` is set if the next edge may be an rw edge. `hasSecondRw` is set if the path
- * contains an rw edge besides the anchor. `hasMark` is set if the path contains an edge of the kind that the scope requires.
+ * Bit flags that summarize the path followed so far:
+ * - `mayGoOnByRw`: the cycle class allows an rw edge next.
+ * - `hasSecondRw`: the path contains an rw edge other than the edge it started with.
+ * - `hasMark`: the path contains the process-order or real-time edge that a `-process` or `-realtime` cycle requires.
  */
 const mayGoOnByRw = 1;
 const hasSecondRw = 2;
@@ -63,9 +65,15 @@ export class CycleSearch {
   readonly #parents: Int32Array;
   /** For each (node, state) pair, the kind of edge by which the search reached it. */
   readonly #kinds: Uint8Array;
-  /** For each node, the number of the last search in which it was the source of an anchor. */
+  /**
+   * Marks the goals of the current breadth-first search, which are the nodes with an edge that would close the cycle. A node is a goal if its entry
+   * equals the current search number, so the array never needs clearing.
+   */
   readonly #tails: Int32Array;
-  /** Each node's position in a topological order, used to prune nodes that have no path back to the anchor. Null if pruning is disabled. */
+  /**
+   * Each node's position in a topological order. The search skips nodes that come after all of its goals, because they cannot lead back to close the
+   * cycle. Null if this pruning is disabled.
+   */
   #order: Int32Array | null = null;
   #search = 0;
   #steps = 0;
@@ -99,8 +107,8 @@ export class CycleSearch {
   }
 
   /**
-   * Finds all candidate anchors and returns their sources, grouped by target. An edge is a candidate if the class allows a path from its target back
-   * to its source. Returns null if this takes too long.
+   * Finds the edges from which to start searching: those of the kind that the cycle class requires, and whose target has an allowed path back to
+   * their source. Returns a map from each target to its sources, or null if this takes too long.
    */
   #anchorsOf(cycleClass: CycleClass, allowed: number): Map<number, number[]> | null {
     const { graph } = this.#subgraph;
@@ -157,7 +165,9 @@ export class CycleSearch {
     return this.#order === null ? 0 : (this.#order[node] as number);
   }
 
-  /** Returns the shortest cycle whose anchor ends at `head`. Returns null if there is none with at most `longest` edges. */
+  /**
+   * Returns the shortest cycle that starts with an edge from one of `tails` to `head`. Returns null if there is none with at most `longest` edges.
+   */
   #from(
     head: number,
     tails: readonly number[],
@@ -178,8 +188,8 @@ export class CycleSearch {
     const start = head * states + ((beforeRw & (1 << anchor)) === 0 ? 0 : mayGoOnByRw);
     this.#visits[start] = this.#search;
     this.#parents[start] = -1;
-    // The search frontier: helper nodes in `passing`, transactions in `reached`. Helper nodes are visited first because they do not add to the path
-    // length.
+    // The search frontier. `reached` holds transactions, and `passing` holds the auxiliary nodes through which some edges are routed. Auxiliary nodes
+    // are expanded first because they do not add to the path length.
     let [passing, reached]: [number[], number[]] = head < transactions ? [[], [start]] : [[start], []];
     for (let length = 1; length <= longest && passing.length + reached.length > 0; length++) {
       const [laterPassing, laterReached]: [number[], number[]] = [[], []];
@@ -203,7 +213,8 @@ export class CycleSearch {
           this.#parents[next] = pair;
           this.#kinds[next] = kind;
           if (this.#tails[target] === this.#search && (state & wanted) === wanted) {
-            // An edge that passes through a helper node was already counted on entering that node, so do not count it again.
+            // Skip the cycle if its last edge makes it too long. An edge that leaves an auxiliary node adds no length, because it only continues an
+            // edge that was already counted.
             if (!isNear && length + 1 > longest) continue;
             const cycle = this.#trace(next, anchor);
             if (cycle !== null) return cycle;
@@ -256,8 +267,11 @@ function after(state: number, kind: number, beforeRw: number, mark: number): num
 }
 
 /**
- * Returns a graph with two copies of each node `n`. Edges that may precede an rw edge lead to copy `2n + 1`, and all others lead to copy `2n`. The
- * components of this graph correspond to closed walks of the class. If a walk visits a node twice, some part of it is a cycle of the class.
+ * Builds a graph that enforces the cycle class's rule about which edges may precede an rw edge. Each node `n` has two copies. Copy `2n + 1` is
+ * entered by edges that may precede an rw edge, and only this copy has outgoing rw edges. All other edges enter copy `2n`.
+ *
+ * Every cycle in this graph therefore obeys the rule. It may pass through both copies of a node, but then it contains a shorter cycle that also obeys
+ * the rule.
  */
 function doubled(graph: Graph, allowed: number, beforeRw: number): Graph {
   const twice = new GraphBuilder(2 * (graph.begins.length - 1), 2 * graph.edges.length);

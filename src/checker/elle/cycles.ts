@@ -38,8 +38,11 @@ export function noCycles(dependencies: number): Cycles {
 }
 
 /**
- * Finds a shortest cycle of each kind in each component of the dependency graph, skipping kinds implied by a more severe cycle. Adya's classes are
- * always searched; the others are searched only if the request depends on them.
+ * Finds a shortest cycle of each kind in each strongly connected component of the dependency graph. A kind is skipped if a more severe cycle in the
+ * component already implies it.
+ *
+ * G0, G1c, G-single, G-nonadjacent and G2-item are always searched for. Their special cases, such as long-fork, are searched for only if the request
+ * covers the special case but not the general one.
  */
 export function findCycles(analysis: Analysis, request: CycleRequest): Cycles {
   const { transactions } = analysis;
@@ -81,12 +84,13 @@ class ComponentSearch {
     const { sought } = this.#request;
     const cycles = this.#cyclesOf(subgraph, null);
     this.found.push(...cycles);
-    // The order of unobserved writes matters only if no cycle was found without it.
+    // Writes that no read observed have an unknown order. Try their possible orders only if no relevant cycle has been found yet and the requested
+    // models depend on that order.
     if (cycles.some(({ kind }) => sought.has(kind)) || !orderMatters(sought)) return;
     const writers = this.#analysis.unreadWriters(subgraph);
     if (writers.length === 0) return;
-    // The unobserved writes. If lost updates are permitted, another write may fall between a transaction's read and its write, so no transaction is
-    // forced to come first.
+    // A transaction that read a key's latest version normally has its write ordered first among the unobserved writes. Drop that constraint if lost
+    // updates are permitted, because another write may then fall between its read and its write.
     const unread = sought.has('G-cursor') ? writers : writers.map((each) => ({ ...each, updater: none }));
     const isWrong = ({ kind }: Cycle): boolean => sought.has(kind);
     const { outcome, first } = tryOrders(subgraph, unread, (ordered, order) =>
@@ -128,7 +132,10 @@ function isWanted({ name, within }: CycleClass, scope: Scope, sought: ReadonlySe
   return within === null || (sought.has(scoped(name, scope)) && !sought.has(scoped(within, scope)));
 }
 
-/** Whether the verdict depends on the order of unobserved writes. For some models, any order consistent with the dependencies will do. */
+/**
+ * Whether the possible orders of writes that no read observed must be tried. This is necessary only for the anomalies listed here. For all others,
+ * any order consistent with the dependencies gives the same verdict.
+ */
 function orderMatters(sought: ReadonlySet<string>): boolean {
   return ['G-cursor', 'G-monotonic', 'G-single', 'write-conflict'].some((kind) => sought.has(kind));
 }
@@ -183,8 +190,8 @@ export function describeCycle(analysis: Analysis, { steps, component }: Cycle): 
 }
 
 /**
- * Whether a cycle that relies on time order also exists with rw edges in place of its time-order edges. Such a cycle is reported only if it rules out
- * additional models.
+ * Whether a cycle merely repeats a plain dependency cycle: it has process-order or real-time edges, but each of them runs parallel to an rw edge.
+ * Such a cycle is reported only if it rules out additional models.
  */
 export function isRetold(analysis: Analysis, { steps }: Cycle): boolean {
   const ofTime = steps.filter(({ kind }) => kind === 'process' || kind === 'realtime');

@@ -60,14 +60,16 @@ export function judgeDurability(analysis: Analysis): Durability {
 }
 
 /**
- * The length of the pause after which all replicas should have received all writes. It is expressed as a multiple of the slowest transaction's
- * duration or the longest earlier gap between operations, whichever is longer.
+ * How long to wait after the last write before all replicas can be assumed to have caught up. The wait is this factor times the longer of two
+ * durations: the slowest committed transaction, and the longest gap between operations before that write.
  */
 const leastPause = 10;
 
 /**
- * Returns the final reads: read-only transactions that began after all writes had finished. In a system without real-time guarantees, a replica may
- * still be lagging at that point, so these reads count only if the history has an end marker or they follow a pause.
+ * Returns the final reads: committed read-only transactions that began after all writes had finished.
+ *
+ * A read right after the last write may hit a lagging replica and make a write look lost. So if the history marks the point of recovery or its first
+ * final read, only reads from that point on count. Otherwise only reads after a long pause count.
  */
 function finalReadsOf(transactions: Transactions): number[] {
   const { count, owners, writes, invocations, completions, times, end } = transactions;

@@ -2,14 +2,18 @@ import { IntList } from '../int-list.ts';
 import { type Edge, edgeKindOf, edgeOf, type Graph, targetOf, withEdges } from './graph.ts';
 import { none } from './versions.ts';
 
-/** The indices, in ascending order, of added edges that the search chose freely. All other added edges are implied by these choices. */
+/**
+ * A set of guesses made by the order search. A guess is an edge that the search added although the opposite ordering was also possible. Each is
+ * identified by its index among the added edges, and the list is ascending.
+ */
 export type Choices = readonly number[];
 
 const noChoices: Choices = [];
 
 /**
- * Maintains a topological order of a graph as edges are added and removed (Marchetti-Spaccamela, Nanni and Rohnert 1996). For each added edge, it
- * records the free choices that imply the edge.
+ * Maintains a topological order of a graph as edges are added and removed (Marchetti-Spaccamela, Nanni and Rohnert 1996). An added edge is either a
+ * guess by the search or forced by other edges. For each one, this class records the guesses it depends on, so that the search knows which guess to
+ * undo after a contradiction.
  */
 export class EventOrder {
   readonly #graph: Graph;
@@ -78,7 +82,10 @@ export class EventOrder {
     return this.#steps;
   }
 
-  /** Checks whether an edge can be added, and returns null if it can. Otherwise returns the free choices that force `to` to precede `from`. */
+  /**
+   * Returns null if the edge `from` -> `to` can be added without creating a cycle. Otherwise returns the guesses on which the existing path from `to`
+   * to `from` depends. An empty list means that the edge is impossible whatever is guessed.
+   */
   whyNot(from: number, to: number): Choices | null {
     if (!this.#isReachable(to, from)) return null;
     const choices = new Set<number>();
@@ -90,8 +97,8 @@ export class EventOrder {
   }
 
   /**
-   * Adds an edge. `whyNot` must have returned null for it. `follows` lists the free choices that force the edge, or is null if the edge is itself a
-   * free choice.
+   * Adds an edge, which must not create a cycle (check with `whyNot`). `follows` lists the earlier guesses that force this edge, or is null if the
+   * edge is itself a guess.
    */
   add(from: number, to: number, kind: number, follows: Choices | null): void {
     if (!this.isBefore(from, to)) {
@@ -115,7 +122,10 @@ export class EventOrder {
     }
   }
 
-  /** Returns the original graph together with the added edges that do not depend on any free choice. Only the first `added` edges are considered. */
+  /**
+   * Returns the original graph plus those added edges that are certain, meaning that they depend on no guess. Only the first `added` edges are
+   * considered.
+   */
   graphWith(added: number): Graph {
     const edges: Edge[] = [];
     for (let edge = 0; edge < added; edge++) {
@@ -159,7 +169,10 @@ export class EventOrder {
     this.#stack.push(node);
   }
 
-  /** Reorders the nodes between two positions so that the nodes visited by the last search come after the rest. */
+  /**
+   * Repairs the order for a new edge that points backward, from position `last` to position `first`. Within that range, the nodes reachable from the
+   * edge's target move behind all others. The preceding reachability search has marked them.
+   */
   #moveVisited(first: number, last: number): void {
     const moved: number[] = [];
     let place = first;

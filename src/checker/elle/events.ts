@@ -11,8 +11,8 @@ import { forEachEdge, type Graph, GraphBuilder, kinds } from './graph.ts';
 export type Rule = 'serial' | 'snapshot' | 'prefix';
 
 /**
- * A graph of the events to be ordered. Each transaction has a read node and a write node, which coincide in serial orders. The graph also contains
- * the transaction graph's helper nodes.
+ * A graph of the events that a search must put in order. Each transaction has two events: the instant at which it reads and the instant at which it
+ * writes. Under the `serial` rule, both are the same node. The auxiliary nodes of the transaction graph are carried over.
  */
 export interface Events {
   readonly rule: Rule;

@@ -12,15 +12,15 @@ export function firstOrder({ graph, transactions, toWrite }: Events, ends: Int32
 }
 
 /**
- * Sorts the nodes by `places`, as far as the edges allow: a node always precedes its successors, even if its own entry in `places` is later. Returns
- * null if the edges form a cycle.
+ * Returns a topological order that follows the preferred positions in `places` as closely as possible. A node moves earlier than its preferred
+ * position if it must precede a node that prefers an earlier one. Returns null if the edges form a cycle.
  */
 export function orderLike(graph: Graph, places: Int32Array): Int32Array | null {
   const sorted = sortedByEdges(graph);
   if (sorted === null) return null;
   const moments = earliestOfSuccessors(graph, sorted, places);
-  // Sort by the value in `moments`, then by rank in `sorted`. A node's moment is never later than its successors' moments, so the rank is needed only
-  // to break ties.
+  // Sort by the adjusted preferred position, and break ties by topological rank. No node's adjusted position is later than that of its successors, so
+  // the result is still a topological order.
   const count = sorted.length;
   const keys = Float64Array.from(sorted, (node, rank) => (moments[node] as number) * count + rank).sort();
   return Int32Array.from(keys, (key) => sorted[key % count] as number);

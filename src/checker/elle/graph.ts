@@ -9,8 +9,9 @@ import { none } from './versions.ts';
  * - `process`: the same process completed the earlier transaction before starting the later one.
  * - `realtime`: the earlier transaction completed before the later one began.
  *
- * Edges of the remaining kinds start at helper nodes, which let one edge represent many. A path through helper nodes counts as a single edge and
- * takes its kind from the path's first edge. `back` and `onward` are like `via`, but only some searches may follow them (see `unfolded.ts`).
+ * To keep the graph small, edges may be routed through *helper nodes*, which are not transactions. For example, linking m transactions to n others
+ * through one helper node takes m + n edges instead of m * n. The edge into the first helper node has the real kind, the following edges have kind
+ * `via`, and the whole path counts as one edge. `back` and `onward` are like `via`, but only some searches may follow them (see `unfolded.ts`).
  */
 export const kinds = { ww: 0, wr: 1, rw: 2, process: 3, realtime: 4, via: 5, back: 6, onward: 7 } as const;
 
@@ -37,7 +38,7 @@ export function edgeKindOf(edge: number): number {
   return edge & 7;
 }
 
-/** Collects edges between nodes. The first nodes are transactions. */
+/** Builds a graph edge by edge. Nodes 0 to `transactions - 1` are the transactions, and any auxiliary nodes are numbered after them. */
 export class GraphBuilder {
   readonly #sources: IntList;
   readonly #edges: IntList;
@@ -64,9 +65,9 @@ export class GraphBuilder {
   }
 
   /**
-   * Adds an rw edge from each reader to every writer other than itself. To keep the edge count linear, the edges are routed through two chains of
-   * helper nodes: one reaches each prefix of `writers`, and the other reaches each suffix. A reader that is also a writer links to the prefix just
-   * before and the suffix just after its own position.
+   * Adds an rw edge from each reader to every writer other than itself. Direct edges would be quadratic in number, so they are routed through helper
+   * nodes. For each position i in `writers`, one helper node reaches all writers up to i, and another reaches all writers from i on. A reader that is
+   * itself the writer at position i needs only two edges: to "up to i - 1" and to "from i + 1 on".
    */
   addAntiDependencies(readers: readonly number[], writers: readonly number[]): void {
     if (readers.length < 2 || writers.length < 2) {
@@ -152,9 +153,10 @@ export interface Subgraph {
 const data = (1 << kinds.ww) | (1 << kinds.wr);
 
 /**
- * Returns a function that extracts a strongly connected component from a graph, given the component's nodes. Duplicate edges are dropped. Unless
- * `keepsAll` is set, an rw edge is also dropped if a ww or wr edge connects the same nodes, because the cycle through the ww or wr edge is more
- * severe.
+ * Returns a function that extracts a strongly connected component from a graph, given the component's nodes. Duplicate edges are dropped.
+ *
+ * An rw edge that runs parallel to a ww or wr edge is dropped too, unless `keepsAll` is set. Any cycle through it also exists through the ww or wr
+ * edge, where it is a more severe anomaly.
  */
 export function cutterOf(
   { begins, edges }: Graph,

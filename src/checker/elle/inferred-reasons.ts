@@ -9,8 +9,8 @@ import { none } from './versions.ts';
 const mostNamed = 3;
 
 /**
- * Returns a clause that explains an ordering of two transactions that was inferred from reads. `reasonToRead` explains how the second transaction
- * read from the first, or returns null if there was no such read.
+ * Returns a clause for an anomaly report that explains why transaction `from` must precede `to`, when that order was inferred rather than observed.
+ * `reasonToRead(a, b)` must describe how `b` read a value written by `a`, or return null if it did not.
  */
 export function reasonOfInference(
   transactions: Transactions,

@@ -14,12 +14,12 @@ import type { VersionEdge } from './version-order.ts';
 import { none } from './versions.ts';
 
 /**
- * An isolation level that can be decided on its own:
+ * An isolation level for which the checker has a decision procedure. The rules are:
  * - `committed`: ordering writers before their readers produces no cycle.
  * - `cursor`: in addition, no other transaction writes a key between a transaction's read and write of that key.
- * - `monotonic`, `atomic` and `causal`: see `read-axioms.ts`.
- * - `parallel`: like `causal`, but a transaction also knows all earlier writers of the keys it writes.
- * - Others: see `events.ts`.
+ * - `monotonic`, `atomic` and `causal`: monotonic atomic view, read atomic and causal consistency (see `read-axioms.ts`).
+ * - `parallel`: parallel snapshot isolation. Like `causal`, but a transaction must also see all earlier writers of the keys it writes.
+ * - `serial`, `snapshot` and `prefix`: serializability, snapshot isolation and prefix consistency (see `events.ts`).
  */
 export interface Level {
   readonly rule: 'committed' | 'cursor' | DirectAxiom | 'causal' | 'parallel' | Rule;
@@ -60,8 +60,8 @@ export class Levels {
   }
 
   /**
-   * Whether real-time order subsumes session order. It does not if a completion has no invocation, because such a transaction is ordered only within
-   * its session.
+   * Whether the real-time order includes each session's order, so that respecting the first also respects the second. This is not guaranteed if the
+   * history was reordered to allow for clock skew, or if a transaction has no invocation and therefore no known start time.
    */
   get #isTimed(): boolean {
     const { invocations, recorded } = this.#transactions;
@@ -85,14 +85,17 @@ export class Levels {
         return this.#judge(this.#graphOf(scope), directOrders(rule, this.#accesses));
       case 'causal': {
         const graph = this.#graphOf(scope);
-        // The edges through which a transaction knows earlier ones. Write order (ww) is excluded because a later writer need not know an earlier one.
+        // The edges that carry causality. Overwriting a value (ww) does not, because the later writer need not have seen it.
         const known = this.#known.length === 0 ? graph : filtered(graph, (kind) => kind !== kinds.ww);
         return this.#causal(graph, scope, budget, known);
       }
     }
   }
 
-  /** Decides causal consistency. `known` holds the edges through which a transaction knows earlier ones. */
+  /**
+   * Decides causal consistency. `known` is the part of `graph` that carries causality: a transaction must see the writes of every transaction that
+   * has a path to it in `known`.
+   */
   #causal(graph: Graph, scope: Scope, budget: SearchBudget, known = graph): OrderDecision {
     const sorted = sortedByEdges(graph);
     if (sorted === null) return { kind: 'violated', cycle: null };
@@ -101,9 +104,12 @@ export class Levels {
   }
 
   /**
-   * Decides parallel snapshot isolation, which requires that each key's writes are ordered and that each writer knows all earlier writers of the key.
-   * The search first adds all orderings that the reads require, until it reaches a fixed point. It then guesses an order for the remaining writes. If
-   * the guess fails, it picks two writes that the guess had ordered and tries both orders.
+   * Decides parallel snapshot isolation: each key's writes must be totally ordered, and each writer must causally depend on all earlier writers of
+   * the key. This is a backtracking search:
+   *
+   * 1. Add all write orderings that the reads force, until nothing changes.
+   * 2. Guess an order for the remaining writes, and check causal consistency.
+   * 3. If that fails, pick two writes whose order was only guessed, and repeat from step 1 with each of their two orders.
    */
   #parallel(scope: Scope, budget: SearchBudget): OrderDecision {
     if (this.decide({ rule: 'snapshot', scope }, budget).kind === 'holds') return { kind: 'holds' };
@@ -178,9 +184,11 @@ export class Levels {
   }
 
   /**
-   * Searches for a transaction order that satisfies this level. An order that satisfies a stricter level, such as one that also respects sessions,
-   * proves this level too, and is usually found faster because there are fewer choices. The searches for all these levels therefore take turns,
-   * strictest first, with a larger step limit in each round.
+   * Searches for a transaction order that satisfies this level. An order that satisfies a stricter level also satisfies this one, and is usually
+   * found faster because there are fewer choices. For example, a strictly serializable order also proves serializability.
+   *
+   * So one search is run for this level and one for each stricter level. They take turns, strictest first, with a larger step limit in each round,
+   * until one finds an order or this level is proved impossible.
    */
   #search(rule: Rule, scope: Scope, budget: SearchBudget, accesses = this.#accesses): OrderDecision {
     const searches = accesses === this.#accesses ? this.#searches : new Map<string, OrderSearch>();
@@ -214,8 +222,9 @@ export class Levels {
   }
 
   /**
-   * Starts a search for an order that satisfies a level. `last` is the previous search, which was for a stricter level. If the history has timing
-   * information, the new search starts from the previous search's final order. Otherwise it starts from an initial guess (`firstOrder`).
+   * Starts a search for an order that satisfies a level. `last` is the search that ran just before, for a stricter level. If the history's real-time
+   * order is complete, the new search starts from the order that `last` has reached. Otherwise it starts from the order in which the transactions
+   * completed.
    */
   #begin(
     { rule, scope }: { readonly rule: Rule; readonly scope: Scope },
@@ -238,7 +247,10 @@ export class Levels {
     );
   }
 
-  /** Returns the graph of orderings that every model requires: writers before their readers, the known version order, and the scope's own order. */
+  /**
+   * Returns the graph of orderings that every isolation level must respect: writers precede their readers, and writes follow the known version order.
+   * Depending on `scope`, it also includes process order or real-time order.
+   */
   #graphOf(scope: Scope): Graph {
     const known = this.#graphs.get(scope);
     if (known !== undefined) return known;
@@ -279,7 +291,10 @@ export class Levels {
     return sessions;
   }
 
-  /** Decides whether the graph stays acyclic when the given write orders are added. `known` is the part of the graph that proves those orders. */
+  /**
+   * Decides whether the graph stays acyclic when the inferred write orderings in `orders` are added as edges. If not, returns a short cycle. `known`
+   * is the subgraph from which the orderings were inferred, and is used to explain the cycle's edges.
+   */
   #judge(graph: Graph, orders: Orders, known = graph): OrderDecision {
     const edges = this.#edgesOf(orders);
     const all = withEdges(graph, edges);
@@ -303,7 +318,8 @@ export class Levels {
     for (let at = 0; at < before.length; at++) {
       const [first, second, reader] = [before.at(at), after.at(at), readers.at(at)];
       const [from, to] = [writers[first] as number, writers[second] as number];
-      // If the later state is the initial state, it has no writer. In that case the edge starts at its reader, which precedes all writers of the key.
+      // The ordering says that a write precedes the value that was read. If that value is the key's initial value, it has no writer to draw a ww edge
+      // to. Instead, add an rw edge from the reader to the write that it missed.
       edges.push(
         to === none
           ? { from: reader, to: from, kind: kinds.rw, before: second, after: first, reader }
@@ -318,7 +334,9 @@ function undecidedBy(budget: SearchBudget): OrderDecision {
   return { kind: 'undecided', reason: budget.deadlineReached() ? 'time' : 'steps' };
 }
 
-/** The step limit for a search's first turn, per edge in the graph. The limit is multiplied by `turnGrowth` on each later turn. */
+/**
+ * Order searches take turns. On its first turn, a search may take this many steps per edge in the graph. The limit grows fourfold with each round.
+ */
 const stepsPerEdge = 20;
 const turnGrowth = 4;
 

@@ -4,7 +4,9 @@ import { describeLostUpdate, LostUpdates, type Update } from './lost-updates.ts'
 import { intermediateWrites, type Transactions } from './transactions.ts';
 import { elementText, none, shownList, type Value } from './versions.ts';
 
-/** Finds all anomalies that are local to a single transaction, read or key, making one pass for each of the three. */
+/**
+ * Reports the list anomalies that need no cycle search. Makes three passes: over the reads, over the transactions, and over each key's append order.
+ */
 export function reportListAnomalies(order: ListOrder, report: Report): void {
   const scan = new Scan(order, report);
   scan.reads();
@@ -17,8 +19,8 @@ class Scan {
   readonly #transactions: Transactions;
   readonly #report: Report;
   /**
-   * For each chain (a list that was read), the position of the first element appended only by a failed transaction (`#abortedAt`) or never appended
-   * at all (`#garbageAt`), or `none`.
+   * For each stored list (chain), the position of its first invalid element, or `none`. `#abortedAt` is for elements that only a failed transaction
+   * appended, and `#garbageAt` for elements that nobody appended.
    */
   readonly #abortedAt: Int32Array;
   readonly #garbageAt: Int32Array;
@@ -178,9 +180,9 @@ class Scan {
   }
 
   /**
-   * Checks that a read is consistent with its own transaction's earlier reads and appends (Cerone's INT axiom), and reports it if not. `isFirst` is
-   * true if the transaction has had no inconsistent read so far. After the first one, only reads that miss one of the transaction's own appends are
-   * reported.
+   * Returns whether a read is consistent with its own transaction's earlier reads and appends (Cerone's INT axiom). A read that lacks one of those
+   * appends is always reported, as missed-own-write. Any other inconsistency is reported as internal, but only if it is the transaction's first
+   * (`isFirst`).
    */
   #isExpected(micro: number, previous: Int32Array, isFirst: boolean): boolean {
     const { lists } = this.#order;
@@ -254,7 +256,10 @@ class Scan {
     return lists.versionsOf(lists.chain(read)).slice(0, lists.length(read)).includes(version);
   }
 
-  /** Returns the version that a read observed, as an index into `successors`, or `none` if that version is unknown. */
+  /**
+   * Returns a number that identifies the key and the list that a read returned, so two reads get the same number if they saw the same state. It is
+   * also an index into `successors`. Returns `none` if the read cannot be placed in the key's append order.
+   */
   #slotOf(micro: number): number {
     const { lists, shared, offsets } = this.#order;
     const { keys, operands, versions } = this.#transactions;

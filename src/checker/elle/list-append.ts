@@ -233,7 +233,7 @@ function addReads(order: ListOrder, graph: GraphBuilder): void {
     if (writes[micro] === 1 || isAmbiguous(versions, key)) continue;
     const reader = owners[micro] as number;
     const read = operands[micro] as number;
-    // The last version in the list written by another transaction. The reader's own appends follow it and are skipped.
+    // The read depends on the last element that another transaction appended. Any elements at the end that the reader appended itself are skipped.
     const version = lastOfOthers(order, read, reader);
     if (version !== none) graph.add(writerOf(transactions, version), reader, kinds.wr);
     if (!isOnTrunk(lists, shared, read)) continue;

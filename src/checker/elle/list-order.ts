@@ -8,7 +8,10 @@ import { none, type Versions } from './versions.ts';
 export interface ListOrder {
   readonly transactions: Transactions;
   readonly lists: Lists;
-  /** For each key, its longest chain, or `none`. */
+  /**
+   * For each key, the ID of the longest list that was read from it, or `none`. That list defines the key's append order. A stored list is called a
+   * chain (see `Lists`).
+   */
   readonly longestChains: Int32Array;
   /** For each chain, the length of the prefix it shares with its key's longest chain. */
   readonly shared: Int32Array;
@@ -17,8 +20,8 @@ export interface ListOrder {
   /** For each key, the index in `successors` at which its entries start. */
   readonly offsets: Int32Array;
   /**
-   * For each key and each possible read length, the transaction that appended the next element, or `none`. Appends by failed transactions are
-   * skipped.
+   * For a read of `key` that returned `n` elements, entry `offsets[key] + n` is the transaction that appended the next element, which is the first
+   * one the read missed. It is `none` if no later element was ever read. Appends by failed transactions are skipped.
    */
   readonly successors: Int32Array;
   /** For each key, the transactions with appends that no read observed. These appends are ordered after all others. */
@@ -83,7 +86,10 @@ function unreadOf(transactions: Transactions, lists: Lists): Map<number, Set<num
   return unread;
 }
 
-/** Whether a read is a prefix of its key's longest chain. If so, its position in the version order is known. */
+/**
+ * Whether a read returned a prefix of the longest list read from its key. If not, the two reads contradict each other, and this one cannot be placed
+ * in the key's append order.
+ */
 export function isOnTrunk(lists: Lists, shared: Int32Array, read: number): boolean {
   const chain = lists.chain(read);
   return chain === none || lists.length(read) <= (shared[chain] as number);

@@ -2,7 +2,7 @@ import { IntList } from '../int-list.ts';
 import { BadValue } from './transactions.ts';
 import { none, toValue, type Value, type Versions } from './versions.ts';
 
-/** A list returned by a read. Shorter reads of the same key may be prefixes of it. */
+/** A stored list that represents one read of a key, and also all reads of that key that returned a prefix of it. */
 interface Chain {
   readonly elements: Value[];
   readonly versions: number[];
@@ -11,15 +11,18 @@ interface Chain {
 }
 
 /**
- * The maximum number of a key's chains that a read is compared against. Further contradictions would prove nothing new, and the cost would be
- * quadratic.
+ * The maximum number of a key's stored lists that a new read is compared against. A key has several only if its reads contradict each other, which is
+ * already an anomaly. Without the limit, such a history would take quadratic time.
  */
 const mostCompared = 8;
 
 /**
- * The lists read from each key. If a key's appends have a single order, all its reads are prefixes of the longest one. Only the longest list is
- * therefore stored, as a chain, and each read is stored as a chain and a length. Conflicting reads create additional chains. The longest chain (the
- * first, in case of a tie) is taken as the version order.
+ * Stores the lists that reads returned, without repeating common prefixes. In a correct history, all reads of a key are prefixes of the longest one.
+ * So only that list is stored, as a *chain*, and each read is a reference to the chain plus a length. For example, the reads [1], [1 2] and [1 2 3]
+ * share the chain [1 2 3].
+ *
+ * A read that fits no existing chain, such as [1 3], starts a new one. A key's longest chain (the first, in case of a tie) is taken as its append
+ * order.
  */
 export class Lists {
   readonly #versions: Versions;
@@ -138,7 +141,10 @@ export class Lists {
     if (longest === none || versions.length > this.versionsOf(longest).length) this.#longestChains[key] = number;
   }
 
-  /** Whether a chain contains a version. If a key has only one chain, that chain contains every version read from the key. */
+  /**
+   * Whether a chain contains a version. The linear search is skipped if the key has only one chain, because any version that was read must then be in
+   * it.
+   */
   #holds(key: number, chain: Chain, version: number): boolean {
     return this.isSeen(version) && (this.chainsOf(key).length < 2 || chain.versions.includes(version));
   }

@@ -16,7 +16,10 @@ export interface Update {
 export class LostUpdates {
   readonly #transactions: Transactions;
   readonly #slotOf: (read: number) => number;
-  /** For each version, the read (`#reads`) and write (`#writes`) of the first update that read that version, or `none`. */
+  /**
+   * For each version, the first read-then-write found that started from it: `#reads` holds its read and `#writes` its write, or `none`. A second one
+   * for the same version is a lost update.
+   */
   readonly #reads: Int32Array;
   readonly #writes: Int32Array;
   readonly #found = new Map<number, Update[]>();
@@ -30,8 +33,10 @@ export class LostUpdates {
   }
 
   /**
-   * Records a write by a committed transaction. If the transaction read the key earlier, the write is an update and the last such read is returned.
-   * Otherwise returns `none`. `previous` links each micro-operation to the same transaction's previous one on the same key.
+   * Records a write by a committed transaction. If it is the transaction's first write to the key and follows a read of a known version of that key,
+   * returns the last such read. Otherwise returns `none`.
+   *
+   * `previous` links each micro-operation to the same transaction's previous one on the same key.
    */
   take(write: number, previous: Int32Array): number {
     const { writes } = this.#transactions;

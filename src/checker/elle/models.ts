@@ -7,8 +7,8 @@ interface Model {
   /** Anomalies that this model forbids, beyond those forbidden by the weaker models. */
   readonly forbids: readonly string[];
   /**
-   * The name of a stronger model that proves this one. It is set only if a history cannot fully decide this model. If the stronger model does not
-   * hold, the verdict for this one is unknown, unless an anomaly rules it out.
+   * Set for a model that the checker cannot confirm directly from a history. Names a stronger model that is checked instead: if that one holds, so
+   * does this one. If it does not hold, this model's verdict is false if a forbidden anomaly was found, and unknown otherwise.
    */
   readonly shownBy?: string;
 }
@@ -19,14 +19,16 @@ interface Model {
  * `docs/isolation.md`. A model's strong variant adds real-time order, and its strong session variant adds process order.
  */
 const models: Readonly<Record<string, Model>> = {
-  // Of these anomalies, Adya's definition of this level forbids only G0. The others cannot occur at any level under Adya's definition of a history.
+  // Adya's read uncommitted forbids only G0. The other anomalies are forbidden here because his formalism assumes that they never occur, at any
+  // level.
   'read-uncommitted': {
     implies: [],
     forbids: ['G0', 'duplicate-elements', 'cyclic-versions', 'version-mismatch', 'garbage-read', 'missed-own-write'],
   },
   'read-committed': { implies: ['read-uncommitted'], forbids: ['G1'] },
   'monotonic-view': { implies: ['read-committed'], forbids: ['G-monotonic'] },
-  // The definition of monotonic snapshot read depends on when the database started each read, which a history does not record.
+  // This model cannot be checked directly, because it depends on when the database started each read, which a history does not record. It is
+  // confirmed by showing that snapshot isolation holds.
   'monotonic-snapshot-read': { implies: ['read-committed'], forbids: [], shownBy: 'snapshot-isolation' },
   'monotonic-atomic-view': {
     implies: ['read-committed'],
@@ -37,7 +39,8 @@ const models: Readonly<Record<string, Model>> = {
     implies: ['cursor-stability', 'monotonic-atomic-view', 'monotonic-view'],
     forbids: ['G-single'],
   },
-  // Forward consistent view differs from consistent view only in when transactions begin, which the database is free to choose.
+  // This model forbids nothing extra. It differs from consistent view only in constraining when transactions begin, and a history leaves the database
+  // free to choose those times.
   'forward-consistent-view': { implies: ['consistent-view'], forbids: [] },
   'update-serializable': { implies: ['forward-consistent-view'], forbids: ['G-update'] },
   'repeatable-read': {
@@ -93,7 +96,8 @@ const models: Readonly<Record<string, Model>> = {
     implies: ['strong-session-serializable', 'strong-snapshot-isolation', 'linearizable'],
     forbids: ['G2-realtime'],
   },
-  // `linearizable` and `sequential` apply to single operations on single objects, not to multi-object transactions.
+  // `linearizable` and `sequential` are defined for single operations on single objects, not for multi-object transactions. They are confirmed by
+  // checking their transactional counterparts.
   linearizable: { implies: ['sequential'], forbids: [], shownBy: 'strong-serializable' },
   sequential: { implies: ['PRAM', 'writes-follow-reads'], forbids: [], shownBy: 'strong-session-serializable' },
   PRAM: {
@@ -112,8 +116,8 @@ const models: Readonly<Record<string, Model>> = {
 };
 
 /**
- * Alternative model names. Clients see only read results, which cannot distinguish between conflict-serializable, view-serializable and one-copy
- * serializable executions.
+ * Maps alternative model names to the canonical ones. Conflict, view and one-copy serializability all map to `serializable`, because clients see only
+ * read results and cannot tell them apart.
  */
 const aliases: Readonly<Record<string, string>> = {
   'strict-serializable': 'strong-serializable',
@@ -140,7 +144,7 @@ const aliases: Readonly<Record<string, string>> = {
   'strong-session-PL-2': 'strong-session-read-committed',
 };
 
-/** If a history cannot fully decide the named model, returns the stronger model that proves it. Otherwise returns null. */
+/** For a model that the checker cannot confirm directly, returns the stronger model that is checked instead. Returns null for all other models. */
 export function shownBy(name: string): string | null {
   return models[name]?.shownBy ?? null;
 }

@@ -7,7 +7,10 @@ import { none } from './versions.ts';
 
 export type OrderDecision =
   | { readonly kind: 'holds' }
-  /** No order is possible. `cycle` is the proof, or null if the known order already contains a cycle, which the cycle search reports. */
+  /**
+   * No order is possible. `cycle` is the proof. It is null if the dependencies already formed a cycle before the search added anything, because the
+   * separate cycle search reports that.
+   */
   | { readonly kind: 'violated'; readonly cycle: readonly CycleEdge[] | null }
   | { readonly kind: 'undecided'; readonly reason: 'time' | 'steps' };
 
@@ -26,16 +29,22 @@ interface Dispute {
 }
 
 /**
- * Searches for an event order in which every read returns the value recorded in the history, starting from an approximate order. Whenever a read
- * finds a different state, one of two edges must be added: the conflicting write either precedes the write that was read or follows the read. If only
- * one edge is possible, it is forced. Otherwise the search picks one, and switches to the other if that choice proves impossible, keeping unrelated
- * choices (conflict-directed backjumping, Prosser 1993). A result of "impossible" is therefore a proof, and any order found has been verified read by
- * read.
+ * Searches for an order of the transactions' read and write events in which every read returns the value recorded in the history. It starts from an
+ * approximate order, replays it, and repairs each mismatch.
+ *
+ * Suppose that read R returned the value of write W, but the replay has another write X between them. Then X must come either before W or after R,
+ * and the search adds one of these two edges. If one would create a cycle, the other is forced. Otherwise the search guesses. After a contradiction,
+ * it reverses the latest guess that contributed to it (conflict-directed backjumping, Prosser 1993).
+ *
+ * The search is exhaustive, so a `violated` result is a proof. Any order found has been verified read by read.
  */
 export class OrderSearch {
   readonly #events: Events;
   readonly #order: EventOrder | null;
-  /** `#shown` holds the added edges. For each one, `#others` holds the alternative edge, or null if there was no choice. */
+  /**
+   * `#shown` lists the edges that the search has added. If an edge was a guess, the same index of `#others` holds the alternative to try when
+   * backtracking. If it was forced, that entry is null.
+   */
   readonly #shown: InferredEdge[] = [];
   readonly #others: (InferredEdge | null)[] = [];
 
@@ -46,8 +55,8 @@ export class OrderSearch {
   }
 
   /**
-   * Returns each event's position in the current order, indexed by the nodes of another event graph for the same transactions. A search for another
-   * level can use these positions as its starting point. Returns null if there is no order.
+   * Exports the current order so that a search for another isolation level can start from it. The argument is that search's event graph, which covers
+   * the same transactions but may number its nodes differently. Returns a position for each of its nodes, or null if this search has no order.
    */
   placesFor({ transactions, toWrite, graph }: Events): Int32Array | null {
     if (this.#order === null) return null;
@@ -76,7 +85,10 @@ export class OrderSearch {
     return { kind: 'holds' };
   }
 
-  /** Adds one of the two edges to the graph. If neither is possible, adds nothing and returns the earlier choices that rule them out. */
+  /**
+   * Adds one of two alternative edges to the graph and returns null. If both would create a cycle, adds nothing and returns the earlier guesses that
+   * are responsible.
+   */
   #settle(order: EventOrder, { first, second }: Dispute): Choices | null {
     const [notFirst, notSecond] = [order.whyNot(first.from, first.to), order.whyNot(second.from, second.to)];
     if (notFirst !== null && notSecond !== null) return merged(notFirst, notSecond);
@@ -91,7 +103,10 @@ export class OrderSearch {
     return null;
   }
 
-  /** Replaces the last of the conflicting choices with its alternative, and removes all edges added after it. */
+  /**
+   * Backtracks after a contradiction. `clash` lists the guesses that caused it. Removes the latest of them and all edges added since, then adds that
+   * guess's alternative.
+   */
   #revise(order: EventOrder, clash: Choices): void {
     const last = clash.at(-1) as number;
     const other = this.#others[last] as InferredEdge;
@@ -111,7 +126,8 @@ export class OrderSearch {
     const beginOf = (transaction: number): number => (rule === 'prefix' ? transaction + toWrite : transaction);
     const first: InferredEdge = {
       from: rival + toWrite,
-      // If the read observed the initial state, this edge is impossible, because no write precedes that state. Represent it as a self-loop.
+      // This edge puts the interfering write before the write that was read. If the read returned the initial value, nothing can precede it, so make
+      // the edge a self-loop, which is always rejected as a cycle.
       to: writer === none ? rival + toWrite : beginOf(writer),
       kind: kinds.ww,
       ...{ before: other, after: state, reader },
@@ -123,7 +139,10 @@ export class OrderSearch {
     return { first, second };
   }
 
-  /** Returns the cycle that proves a contradiction. It consists of the dispute's `second` edge plus edges that do not depend on any choice. */
+  /**
+   * Returns the cycle to report when both alternative edges are impossible regardless of any guess. It consists of the second alternative and a path
+   * of forced edges back to that edge's source.
+   */
   #cycle(order: EventOrder, { second }: Dispute): readonly CycleEdge[] | null {
     const path = shortestPath(order.graphWith(order.added), second.to, second.from);
     if (path === null) return null;
@@ -137,8 +156,10 @@ function merged(some: Choices, others: Choices): Choices {
 }
 
 /**
- * A conflict between the current order and the history: transaction `reader` observed `state`, but in this order the key holds `other`. `reader` is
- * `none` for a write-write conflict, in which the writer of `state` began before the writer of `other` had finished.
+ * A mismatch found while replaying the current order. There are two kinds:
+ * - A wrong read: transaction `reader` read `state` in the history, but the key holds `other` in the replay.
+ * - Overlapping writers, which snapshot isolation forbids: the writer of `state` began before the writer of `other` had finished. `reader` is then
+ *   `none`.
  */
 interface Surprise {
   readonly reader: number;

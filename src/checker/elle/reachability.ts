@@ -2,17 +2,18 @@ import { componentsOf } from './components.ts';
 import { type Graph, graphOf, reversed, targetOf } from './graph.ts';
 
 /**
- * Returns each node's position in a topological order of the components. Positions increase along edges between components and are equal within a
- * component. Nodes with nearby numbers get nearby positions where the edges allow it.
+ * Returns each node's position in a topological order of the graph's strongly connected components. Nodes in the same component share a position, and
+ * every edge between components leads to a higher position. Nodes with nearby numbers stay close together if the edges allow it.
  */
 export function topologicalOrder(graph: Graph): Int32Array {
   return componentsOf(reversed(graph));
 }
 
 /**
- * For each pair of nodes, determines whether there is a path from the first to the second. Gives up and returns null if `isTooLong` returns true.
- * Each pass over the graph follows paths from 32 source nodes in parallel, using one bit per source, and covers only the part of the order in which
- * those paths can end.
+ * For each i, determines whether there is a path from `froms[i]` to `tos[i]`. Gives up and returns null if `isTooLong` returns true.
+ *
+ * Each pass handles 32 sources at once, by propagating a bit mask with one bit per source in topological order. A pass covers only the range from its
+ * first source to its last target.
  */
 export function pathsBetween(
   graph: Graph,

@@ -4,11 +4,13 @@ import type { Accesses } from './accesses.ts';
 import { none } from './versions.ts';
 
 /**
- * Models in which reads alone determine a write order (Biswas and Enea 2019). If a transaction reads a key from one writer and must know another
- * writer of that key, the other write came first. The model holds if these orders, together with the reads and sessions, form no cycle.
+ * Consistency models that can be checked without a search (Biswas and Enea 2019). Each defines which transactions a reader *knows*, meaning that it
+ * must see their writes. If the reader reads x from A and knows B, which also wrote x, then B's write must precede A's. The model holds if these
+ * orderings, together with reads-from and session order, form no cycle.
  *
- * Under `monotonic`, a transaction knows the writers of its earlier reads. Under `atomic`, it knows the writers of all its reads. Under `causal` (see
- * `causalOrders`), it also knows everything those writers knew.
+ * - `monotonic`: the reader knows the transactions that it has read from so far.
+ * - `atomic`: it knows all transactions that it reads from, even later on.
+ * - `causal` (see `causalOrders`): it also knows everything that those transactions knew.
  */
 export type DirectAxiom = 'monotonic' | 'atomic';
 
@@ -51,8 +53,8 @@ export function directOrders(axiom: DirectAxiom, accesses: Accesses): Orders {
       lastRead[key] = at;
     }
     /**
-     * Adds the orders implied when the reader knows one version of a key but read another. Under `monotonic`, the reader knows the version only from
-     * read `since` onward.
+     * The reader has read from the transaction that wrote `version`. If it read a different value of that version's key, record that `version`
+     * precedes that value. Under `monotonic`, this applies only from read `since` onward, which is the reader's first read from that transaction.
      */
     const compare = (version: number, since: number): void => {
       for (let at = lastRead[keys[version] as number] as number; at !== none; at = previous[at] as number) {

@@ -3,8 +3,9 @@ import { scoped } from './cycle-classes.ts';
 import type { Level } from './levels.ts';
 
 /**
- * The isolation levels that decide whether a model holds or an anomaly is absent. The answer is yes if level `holdsIf` holds, and no if level
- * `failsIf` is violated. For most models and anomalies, the two levels are the same.
+ * How to check that a requested model holds or a requested anomaly is absent, in terms of the isolation levels that the checker can decide. The check
+ * passes if level `holdsIf` holds, and fails if level `failsIf` is violated. Usually both are the same level. If they differ, or `failsIf` is null,
+ * the check may be undecided.
  */
 export interface Question {
   readonly holdsIf: Level;
@@ -14,7 +15,8 @@ export interface Question {
 type Rule = Level['rule'];
 
 /**
- * Maps each model or anomaly to the rules of the levels that decide it. `known` means that the known version order is enough and no search is needed.
+ * Maps each model or anomaly to the isolation level that decides it. A pair gives a stronger level that confirms it and a weaker level whose
+ * violation refutes it. `known` means that no level is needed, because the known version order is enough.
  */
 const rules: Readonly<Record<string, Rule | 'known' | readonly [holdsIf: Rule, failsIf: Rule | null]>> = {
   'read-uncommitted': 'known',
@@ -58,8 +60,8 @@ const rules: Readonly<Record<string, Rule | 'known' | readonly [holdsIf: Rule, f
 const causalSessions: Level = { rule: 'causal', scope: 'process' };
 
 /**
- * The levels that decide the models and anomalies that have no per-scope variants. Most of these are weaker guarantees than their level, so the level
- * can prove that they hold but not that they are violated.
+ * How to check the session guarantees and related models, which have no `-process` or `-realtime` variants. Most are checked through a stronger
+ * level, so they can be confirmed here but not refuted.
  */
 const ofSessions: Readonly<Record<string, Question>> = {
   causal: { holdsIf: causalSessions, failsIf: causalSessions },
@@ -87,7 +89,10 @@ export function questionOf(name: string): Question | null {
   return { holdsIf: { rule: holdsIf, scope }, failsIf: failsIf === null ? null : { rule: failsIf, scope } };
 }
 
-/** Maps each level to the anomaly reported when it is violated, which is the weakest anomaly that violates it. */
+/**
+ * Maps each level to the anomaly to report when it is violated. This is the least severe anomaly that the level forbids, because the violation proves
+ * nothing worse.
+ */
 const weakestAnomalies: Readonly<Record<Rule, string>> = {
   committed: 'G1c',
   cursor: 'G-cursor',

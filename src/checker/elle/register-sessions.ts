@@ -7,7 +7,10 @@ import { none } from './versions.ts';
 interface Session {
   read: number;
   written: number;
-  /** The versions that the process has moved on from by reading a different one, each mapped to the process's last read of it. */
+  /**
+   * The versions that the process read before it read a different one. Reading any of them again is a non-monotonic read. Each maps to the process's
+   * last read of it.
+   */
   readonly left: Map<number, number>;
 }
 

@@ -13,7 +13,7 @@ export interface TransactionOptions {
   readonly budget?: Budget;
 }
 
-/** A model or anomaly that a history cannot fully decide (`name`), and the stronger model that proves it (`shownBy`). */
+/** A requested model or anomaly (`name`) that the checker cannot confirm directly from a history. It passes if the stronger model `shownBy` holds. */
 export interface PartlyDecided {
   readonly name: string;
   readonly shownBy: string;
@@ -27,11 +27,15 @@ export interface ResolvedOptions {
   readonly asked: string;
   /** Anomalies that make the history invalid. */
   readonly forbidden: ReadonlySet<string>;
-  /** The anomalies to search for: all forbidden ones, plus any that rule out the stronger model of a `PartlyDecided` entry. */
+  /**
+   * The anomalies to search for. These are the forbidden ones, plus those needed to confirm a model indirectly. For example, PRAM is confirmed by
+   * showing that `causal` holds, so requesting it adds all anomalies that `causal` forbids.
+   */
   readonly sought: ReadonlySet<string>;
   /**
-   * The scopes to search for cycles, narrowest first. Real-time order subsumes process order, so process order is searched separately only if a
-   * session model or a `-process` anomaly is requested.
+   * The kinds of cycle search to run, in this order: data dependencies only (`data`), plus process order (`process`), plus real-time order
+   * (`realtime`). The `realtime` search also follows process order, so a separate `process` search runs only if a session model or a `-process`
+   * anomaly is requested.
    */
   readonly scopes: readonly Scope[];
   /**
@@ -40,7 +44,10 @@ export interface ResolvedOptions {
   readonly asksForModel: boolean;
   /** Whether to check for session anomalies. */
   readonly seeksSessions: boolean;
-  /** The requested models and anomalies that depend on session anomalies. */
+  /**
+   * The requested names that are checked by examining each process's session: models such as `read-your-writes`, and anomalies such as
+   * `non-monotonic-reads`.
+   */
   readonly ofSessions: readonly string[];
   readonly partlyDecided: readonly PartlyDecided[];
   readonly budget: Budget;
@@ -81,7 +88,10 @@ function partOf(name: string, stronger: string | null): PartlyDecided[] {
   return stronger === null ? [] : [{ name, shownBy: stronger }];
 }
 
-/** Whether a model consists of session guarantees. All other models are decided by cycles. */
+/**
+ * Whether a model needs the explicit checks of session guarantees, such as read-your-writes. It does not if it includes no such guarantee, or if it
+ * is strong enough that every violation already shows up as a forbidden cycle.
+ */
 function isOfSessions(name: string): boolean {
   const forbidden = anomaliesRuledOutBy([name]);
   return !forbidden.has('G-single-process') && sessionAnomalies.some((anomaly) => forbidden.has(anomaly));

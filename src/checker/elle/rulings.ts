@@ -11,8 +11,8 @@ export interface Violation {
 }
 
 /**
- * Decides all requested models and anomalies for a register history. A model or anomaly without a level of its own is bracketed by two levels: it
- * holds if the stronger level holds, fails if the weaker level fails, and is otherwise undecided.
+ * Decides all requested models and anomalies for a register history. Most correspond to an isolation level that can be decided exactly. The rest lie
+ * between two such levels: they pass if the stronger level holds, fail if the weaker level is violated, and are otherwise undecided.
  */
 export function ruleOn(
   names: readonly string[],
@@ -37,7 +37,8 @@ export function ruleOn(
     const isSame = failsIf?.rule === holdsIf.rule;
     const opposite = isSame || failsIf === null ? decision : levels.decide(failsIf, budget);
     if (failsIf !== null && opposite.kind === 'violated') {
-      // If the violation has no cycle of its own, the known order already contains one, which the cycle search reports.
+      // Report the cycle that proves the violation. If none was returned, the dependency graph itself has a cycle, and the separate cycle search
+      // reports it.
       if (opposite.cycle !== null) return tell(nameViolation(failsIf, opposite.cycle, levels, budget));
       return { kind: 'violated', anomaly: null };
     }
@@ -46,7 +47,10 @@ export function ruleOn(
   return undecided ?? { kind: 'holds', isSerial, dependencies: levels.dependencies };
 }
 
-/** Names a violation after the anomaly that rules out the most models, by checking whether weaker levels are also violated. */
+/**
+ * Chooses the anomaly name for a violation of `level`. If the history also violates a weaker level, that is the more serious finding, so the weaker
+ * level's anomaly is reported instead.
+ */
 function nameViolation(level: Level, cycle: readonly CycleEdge[], levels: Levels, budget: SearchBudget): Violation {
   const weaker: Level[] = [];
   if (level.rule !== 'monotonic' && level.rule !== 'cursor') weaker.push({ rule: 'atomic', scope: 'data' });
@@ -56,8 +60,8 @@ function nameViolation(level: Level, cycle: readonly CycleEdge[], levels: Levels
     if (decision.kind === 'violated' && decision.cycle !== null)
       return { kind: weakestAnomalyOf(other), cycle: decision.cycle };
   }
-  // The level that stale reads violate; its anomaly is G-single. A cycle with exactly one rw edge is named G-single regardless of the requested
-  // models.
+  // A cycle with exactly one rw edge, such as a stale read, should be called G-single whichever model was requested. Use that name if the history
+  // also violates parallel snapshot isolation, the level that forbids G-single.
   const single: Level = { rule: 'parallel', scope: level.scope };
   const isSingle = cycle.filter(({ kind }) => kind === 'rw').length === 1;
   const named = isSingle && levels.decide(single, budget).kind === 'violated' ? single : level;

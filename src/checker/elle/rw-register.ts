@@ -23,9 +23,10 @@ import { none, toValue, type Value, type Versions } from './versions.ts';
 type VersionOrder = ReadonlyMap<number, readonly VersionEdge[]>;
 
 /**
- * Analyses a history of registers in which each value is written only once per key. A read identifies one version and says nothing about the others.
- * Apart from the initial state coming first, a key's version order is therefore known only to the extent that the database reports it. `initialValue`
- * is the initial value of every key, or an object that maps each key to its initial value. Nil always counts as an initial value too.
+ * Analyses a history of registers in which each value is written only once per key. Unlike a list read, a register read reveals nothing about the
+ * order of earlier writes. All that is known is that the initial value comes first, plus any version numbers that the database reports.
+ *
+ * `initialValue` is the initial value of every key, or an object that maps each key to its initial value. Nil always counts as an initial value too.
  */
 export function analyzeRegisters(history: Iterable<Operation>, initialValue: unknown): Analysis {
   const transactions = readTransactions(history, grammarOf);
@@ -52,7 +53,10 @@ function initialValues(initial: unknown, { keyValues }: Versions): readonly (Val
   });
 }
 
-/** Rewrites reads of a key's initial value as reads of its initial state, unless a transaction also wrote that value. */
+/**
+ * Treats reads of a key's configured initial value like reads of nil, that is, as seeing no write. A read is left unchanged if a transaction also
+ * wrote that value.
+ */
 function takeForInitial({ operands, writes, versions }: Transactions, initial: readonly (Value | undefined)[]): void {
   for (let micro = 0; micro < operands.length; micro++) {
     const version = operands[micro] as number;
@@ -127,8 +131,9 @@ class RegisterAnalysis implements Analysis {
   }
 
   /**
-   * A version is lost if every version that the reads observed is older. An observed version is known to be older if it is the initial state, or if a
-   * transaction read it and then wrote the next version.
+   * Returns a predicate that is false for a lost version, meaning that every final read returned a provably older one. The initial value is older
+   * than all versions. Version A is older than B if the database's version numbers say so, or if transactions that each read the key and then wrote
+   * it lead from A to B.
    */
   keptBy(key: number, reads: readonly number[]): ((version: number) => boolean) | null {
     if (this.#isUnclear(key)) return null;
@@ -148,7 +153,9 @@ class RegisterAnalysis implements Analysis {
   addDependencies(graph: GraphBuilder): void {
     const { owners, writes, operands, keys, versions } = this.transactions;
     const readers = new Map<number, Set<number>>();
-    /** Returns a version's state number. `none` maps to the key's initial state. Initial states are numbered after all versions. */
+    /**
+     * Returns a unique number for what a read returned: the version itself or, for the initial value (`none`), a per-key number above all versions.
+     */
     const slotOf = (version: number, key: number): number => (version === none ? versions.count + key : version);
     for (let micro = 0; micro < owners.length; micro++) {
       if (writes[micro] === 1) continue;

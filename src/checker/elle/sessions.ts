@@ -34,7 +34,7 @@ export function reportSessionAnomalies(order: ListOrder, report: Report): void {
       const session = entryOf(sessions, name, () => ({ read: none, length: 0, append: none, place: none }));
       if (writes[micro] === 1) {
         const place = places[operand] as number;
-        // If reads contradict each other, an element may have been observed yet have no known position. Skip such appends.
+        // Skip an element that appears only in reads that contradict the key's longest list. Its position in the append order is unknown.
         if (place === none && lists.isSeen(operand)) continue;
         const at = place === none ? Number.POSITIVE_INFINITY : place;
         own.add(key);

@@ -6,7 +6,7 @@ import type { Transactions } from './transactions.ts';
 import type { VersionEdge } from './version-order.ts';
 import { none } from './versions.ts';
 
-/** The version that the database reported for a value read or written by a micro-operation. */
+/** A version number (a revision or timestamp) that the database reported for one read or write. */
 interface Statement {
   readonly micro: number;
   readonly stated: StatedVersion;
@@ -64,8 +64,8 @@ export function statedOrder(transactions: Transactions): StatedOrder {
 }
 
 /**
- * Returns all versions reported by the database, writes first. A version reported for a whole transaction applies to the transaction's last write to
- * each key.
+ * Returns all version numbers that the database reported, with those for writes before those for reads. If it reported one number for a whole
+ * transaction, that number applies to the transaction's last write to each key.
  */
 function statementsOf({ stated, begins, writes, keys, operands }: Transactions): Statement[] {
   const statements: Statement[] = [];

@@ -17,7 +17,10 @@ export function addRealtimeOrder(transactions: Transactions, graph: GraphBuilder
   if (transactions.recorded.length > 0) addOrderByClock(transactions, graph);
 }
 
-/** Adds the recorded event order separately for each node and each process. This is needed when the machines' clocks may disagree. */
+/**
+ * Adds real-time edges between transactions of the same process or the same node, in the order in which they were originally recorded. When a history
+ * has been reordered to allow for clock skew, that original order is still reliable within one process or node.
+ */
 function addOrderByClock(transactions: Transactions, graph: GraphBuilder): void {
   const lines = new Map<string, TimeLine>();
   forEachEvent(transactions, recordedOrder(transactions), (transaction, isBegin, place) => {
@@ -30,7 +33,10 @@ function addOrderByClock(transactions: Transactions, graph: GraphBuilder): void 
   });
 }
 
-/** Returns the event positions in recording order, or null if the history is already in that order. */
+/**
+ * Returns the history's positions in the order in which the events were originally recorded. Returns null unless the history was reordered to allow
+ * for clock skew.
+ */
 export function recordedOrder({ atPlace, recorded }: Transactions): readonly number[] | null {
   if (recorded.length === 0) return null;
   const placeOf = (place: number): number => recorded[place]?.place ?? place;
@@ -49,8 +55,9 @@ export function addProcessOrder(transactions: Transactions, graph: GraphBuilder)
 }
 
 /**
- * Adds the edges for a time order. Helper nodes represent points in time, which keeps the edge count linear. A completed transaction has an edge to
- * its completion time. Each point in time has edges to the next one and to the transactions that begin at that point.
+ * Adds edges so that each transaction reaches all transactions that began after it completed. Direct edges would be quadratic in number, so auxiliary
+ * nodes represent points in time. A transaction links to the point at which it completed. Each point links to the next point, and to the transactions
+ * that began before that next point.
  */
 class TimeLine {
   readonly #graph: GraphBuilder;

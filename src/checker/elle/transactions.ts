@@ -27,11 +27,14 @@ export interface Transactions {
   readonly atPlace: Int32Array;
   /** For each position in the history, the time in nanoseconds, or NaN. */
   readonly times: readonly number[];
-  /** For each position in the history, the corresponding position in recording order. Empty unless clocks may disagree. */
+  /**
+   * If the history was reordered to allow for clock skew, each operation's original position, process and node, indexed by its new position.
+   * Otherwise empty.
+   */
   readonly recorded: readonly RecordedPlace[];
   /**
-   * The position in the history at which the system had recovered from all faults. Falls back to the first operation marked as final, or `none` if
-   * there is neither.
+   * The position in the history from which reads count as final, so that they must see all acknowledged writes. This is where the system recovered
+   * from all faults or, if that is not recorded, the first operation marked `final`. It is `none` if there is neither.
    */
   readonly end: number;
   /** The micro-operations of transaction `t` are numbered `begins[t]` through `begins[t + 1] - 1`. */
@@ -40,7 +43,10 @@ export interface Transactions {
   readonly owners: Int32Array;
   readonly writes: Int32Array;
   readonly keys: Int32Array;
-  /** For each micro-operation, the version it wrote, or its read result as encoded by the `Grammar`. */
+  /**
+   * For a write, the ID of the version it wrote. For a read, an ID for its result: the version read from a register, or the number under which a list
+   * was stored.
+   */
   readonly operands: Int32Array;
   readonly versions: Versions;
   readonly stated: Stated;

@@ -25,13 +25,17 @@ interface KeyOperations {
 }
 
 /**
- * Unfolds a component (following Adya 1999, section 4.2): each list operation becomes a node alongside its transaction. This lets a search determine
- * which operation saw or missed a write, which matters for weak isolation levels.
+ * Expands a strongly connected component so that each read and append is a node of its own, in addition to the transaction nodes (following Adya
+ * 1999, section 4.2). A cycle can then show which operation saw or missed a write, which matters for weak isolation levels. The edges are:
  *
- * Dependencies point from a transaction to an operation. A `wr` edge comes from each transaction whose append a read observed, and a `ww` edge from
- * each transaction that appended to the key earlier. An `rw` edge points from a read to each transaction whose append it missed. Within a
- * transaction, `via` edges point to the next operation and `back` edges to the previous one. `onward` edges point to the transaction itself, and from
- * there to its dependants. `unread` is the assumed order of unobserved appends, if any.
+ * - `wr`: from a transaction to each read that observed its append.
+ * - `ww`: from a transaction to each later append to the same key.
+ * - `rw`: from a read to each transaction whose append it missed.
+ * - `via`: from an operation to the next one in its transaction.
+ * - `back`: from an operation to the previous one in its transaction.
+ * - `onward`: from an operation to its own transaction's node, so that a path can continue to other transactions.
+ *
+ * `unread` is the order to assume for appends that no read observed, if any.
  */
 export function unfold(order: ListOrder, subgraph: Subgraph, unread: UnreadOrder | null): Subgraph {
   const graph = new GraphBuilder(subgraph.nodes.length, 8 * subgraph.nodes.length);
@@ -79,7 +83,7 @@ function* operationsOf(
       }
     } else if (writerOf(transactions, operand) === transaction) {
       const place = places[operand] as number;
-      // If reads contradict each other, an element may have been observed yet have no known position. Skip such appends.
+      // Skip an element that appears only in reads that contradict the key's longest list. Its position in the append order is unknown.
       if (place !== none) yield { key, isWrite: true, place };
       else if (!lists.isSeen(operand)) {
         const rank = unread?.get(key)?.indexOf(transaction) ?? none;
@@ -90,8 +94,12 @@ function* operationsOf(
 }
 
 /**
- * Adds the dependencies for one key. Three chains of helper nodes along the key's writes keep the edge count linear. This works because a read that
- * observes a write also observes all earlier ones, a read that misses a write also misses all later ones, and a write overwrites all earlier ones.
+ * Adds the wr, ww and rw edges for one key. Direct edges would be quadratic in number, so each kind is routed through its own chain of auxiliary
+ * nodes, with one node per write in list order. One edge to or from a chain is then enough for each operation:
+ *
+ * - wr: a read that observes a write also observes all earlier ones.
+ * - ww: a write follows all earlier ones.
+ * - rw: a read that misses a write also misses all later ones.
  */
 function addKey(graph: GraphBuilder, { writes, reads }: KeyOperations, addNode: () => number): void {
   writes.sort((a, b) => a.place - b.place);
@@ -110,7 +118,10 @@ function addKey(graph: GraphBuilder, { writes, reads }: KeyOperations, addNode: 
     graph.add(before.overwritten, after.overwritten, kinds.via);
     graph.add(before.missed, after.missed, kinds.via);
   }
-  /** Returns the helper nodes for the last write by another transaction before this position. */
+  /**
+   * Finds the last write before list position `place` that does not belong to `transaction`. Returns that write's auxiliary nodes, or undefined if
+   * there is no such write.
+   */
   const lastBefore = (place: number, transaction: number) => {
     let at = countBefore(writes, place) - 1;
     while (writes[at]?.transaction === transaction) at--;

@@ -18,8 +18,8 @@ export interface OrderTrial<Fault> {
 }
 
 /**
- * Limits for the order search. `mostEdges` caps the total number of edges visited across all orders. `fewestOrders` is the number of orders to try
- * even if that exceeds the cap.
+ * Limits on how many write orders are tried. Each attempt costs the component's edge count, and the total is capped at `mostEdges`. At least
+ * `fewestOrders` orders are tried, however large the component is.
  */
 const mostEdges = 2e7;
 const fewestOrders = 2;
@@ -64,7 +64,10 @@ function* permutations(items: readonly number[]): Generator<readonly number[]> {
   }
 }
 
-/** Returns the component with additional ww edges: from each writer to the next one, and from an updater to all other writers. */
+/**
+ * Returns the component with ww edges for an assumed order of the writes that no read observed. Each writer gets an edge to the next. A writer that
+ * must come first, because it had read the key's latest version, also gets an edge to all the others.
+ */
 function withOrder(subgraph: Subgraph, unread: readonly UnreadWriters[], order: UnreadOrder): Subgraph {
   const locals = new Map(Array.from(subgraph.nodes.subarray(0, subgraph.transactions), (node, local) => [node, local]));
   const pairs: (readonly [from: number, to: number])[] = [];

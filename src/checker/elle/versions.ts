@@ -21,10 +21,11 @@ export class Versions {
   /** For each version, the micro-operation that wrote it in a failed transaction, or `none`. */
   readonly failedWriters = new IntList();
   /**
-   * Maps each version that several transactions may have written to its second write. A read of such a version does not reveal which write it saw.
+   * Tracks values that were written to the same key more than once, not counting failed transactions. Maps the version to the micro-operation of its
+   * second write. A read of such a value does not reveal which write it saw.
    */
   readonly rivals = new Map<number, number>();
-  /** Maps each key that has a version in `rivals` to the first such version. */
+  /** The keys to which some value was written more than once, so that their reads cannot be checked. Maps each to the first such version. */
   readonly ambiguous = new Map<number, number>();
 
   keyOf(raw: unknown): number {
@@ -98,7 +99,10 @@ export class Versions {
     return { key: this.keyText(this.keys.at(version)), value: this.text(version) };
   }
 
-  /** Returns a clause that suggests where a never-written value may have come from. `options` names the command-line options for initial values. */
+  /**
+   * Returns a hint for the report when a read returned a value that nobody wrote. If the same value was written with a different type (`1` versus
+   * `"1"`), the hint says so. Otherwise it suggests declaring an initial value with the command-line flags in `options`.
+   */
   originInWords(version: number, options: string): string {
     const other = otherKindOf(this.values[version]);
     const isThere = other !== undefined && this.#versionIds[this.keys.at(version)]?.has(other);
@@ -117,10 +121,12 @@ export class Versions {
   }
 }
 
-/** A key or value that can be used as a Map key. Values of other types are represented as strings. */
+/**
+ * A key or value from the history, in a form that a Map compares by content. Anything else, such as an array or object, is serialized to a string.
+ */
 export type Value = string | number | bigint | boolean;
 
-/** Prefixes the strings that represent values of other types, so that they cannot collide with real strings in the history. */
+/** The prefix of serialized arrays, objects and other such values. It keeps the array `[1]` distinct from the string `"[1]"`. */
 const mark = '\0';
 
 export function toValue(raw: unknown): Value {

@@ -31,13 +31,17 @@ export const bankVocabulary: Vocabulary = {
 
 /**
  * Checks a bank workload, in which `transfer` takes `{"from","to","amount"}` and `read` returns all balances. If a read returns a list, the accounts
- * are numbered from 0, as in Jepsen's original bank tests. Every read must show the same total (`wrong-total`), only known accounts
- * (`unexpected-account`), a balance for each account (`nil-balance`) and, unless they are allowed, no negative balances (`negative-balance`). A wrong
- * total means that a read observed a partial transfer.
+ * are numbered from 0, as in Jepsen's original bank tests. The anomalies are:
  *
- * Losing an entire transfer does not change the total. So once a run has recovered, the balances must also equal the first read plus all later
- * transfers (`wrong-balance`). Transfers with an unknown outcome may or may not be included. If there are many such transfers, each balance is only
- * checked against its possible range.
+ * - `wrong-total`: a read's balances do not add up to the expected total, so it observed a partial transfer.
+ * - `unexpected-account`: a read shows an unknown account.
+ * - `nil-balance`: a read shows an account without a balance.
+ * - `negative-balance`: a read shows a negative balance, and these are not allowed.
+ * - `wrong-balance`: after the system has recovered from all faults, the balances differ from the first read plus all later transfers. This catches
+ *   the loss of an entire transfer, which leaves the total unchanged.
+ *
+ * A transfer with an unknown outcome may or may not be included in the final balances. For up to 24 such transfers, every combination is tried.
+ * Beyond that, each balance only has to lie within its possible range.
  */
 export function checkBank(history: readonly Operation[], options: BankOptions = {}): CheckerResult {
   const calls = callsOf(history, bankVocabulary);
@@ -140,7 +144,10 @@ function judgeBalances({ read, balances, total }: Balances, expected: Expected, 
 interface Transfers {
   /** The balances from the first read, updated with every later transfer that definitely took effect. */
   readonly balances: ReadonlyMap<string, Numeric>;
-  /** The transfers that may or may not be included, each as a list of balance changes. */
+  /**
+   * The transfers that may or may not need to be added to the first read's balances: their outcome is unknown, or they began before that read
+   * completed. Each is a list of balance changes.
+   */
   readonly possible: readonly Changes[];
 }
 
@@ -187,7 +194,10 @@ function judgeTransfers(reads: readonly Balances[], transfers: Transfers, findin
   });
 }
 
-/** The maximum number of uncertain transfers for which every subset is checked against a read. This limits the search to 2 × 4,096 sums. */
+/**
+ * The maximum number of uncertain transfers for which every combination is checked against a read. The search splits them into two halves, so 24
+ * transfers need only 2 × 2^12 sums.
+ */
 const mostChosen = 24;
 
 /** Returns the accounts whose balances cannot be explained by any subset of the uncertain transfers. */
@@ -200,7 +210,8 @@ function unexplained(read: Balances['balances'], transfers: Transfers): readonly
   });
   const { possible, balances } = transfers;
   if (outside.length > 0 || possible.length > mostChosen) return outside;
-  // Meet in the middle: apply half of the transfers forward from the known balances, and the other half backward from the read.
+  // Meet in the middle. Apply every subset of the first half of the transfers to the known balances, and undo every subset of the second half from
+  // the read's balances. The read is explained if the two sets of results overlap.
   const half = Math.ceil(possible.length / 2);
   const forwards = new Set(choices(accounts, balances, possible.slice(0, half)));
   const others = possible.slice(half).map((changes) => changes.map(([account, change]) => [account, -change] as const));

@@ -28,9 +28,9 @@ export interface CounterOptions {
 }
 
 /**
- * Checks a counter workload with `read` and `add` operations. Amounts may be negative. Each read must fall within the bounds implied by the additions
- * (`out-of-bounds`). Additions acknowledged before the read began count in full. Additions that may have taken effect before the read ended only
- * widen the bounds. Failed additions are ignored. The verdict is `unknown` if no operation succeeded.
+ * Checks a counter workload with `read` and `add` operations. Amounts may be negative. A read must include every addition acknowledged before it
+ * began. It may include any other addition that was invoked before it ended and did not fail. A read outside the resulting range is `out-of-bounds`.
+ * The verdict is `unknown` if no operation succeeded.
  *
  * If any reads are marked as final, the counter is treated as eventually consistent, as in Maelstrom. In that case, only the final reads must include
  * all acknowledged additions, and the verdict is `unknown` if none of them succeeded.
@@ -95,8 +95,8 @@ interface Additions {
   /** Returns the lowest and highest values that a read may return. If `isBehind` is set, the read is allowed to miss acknowledged additions. */
   boundsOf(read: Success, isBehind: boolean): Bounds;
   /**
-   * Checks whether a read's wrong result can be explained by earlier additions that were reported as failed. Returns a list containing the index of
-   * the last such addition, or an empty list if they do not explain the result.
+   * Checks whether an out-of-bounds read would be in bounds if earlier additions that were reported as failed had taken effect after all. If so,
+   * returns the history index of the last failed addition, as a one-element list to cite in the report. Otherwise returns an empty list.
    */
   failedBehind(read: Success, found: Numeric, bounds: Bounds): readonly number[];
 }

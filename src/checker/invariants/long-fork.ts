@@ -42,7 +42,7 @@ export function checkLongFork(history: readonly Operation[], { groupSize }: Long
   const writes = writesOf(transactions);
   const findings = new Findings();
   const sightings = new Map<Identity, Map<Identity, Sighting>>();
-  /** The first value read for each key. Only used if the history contains no writes. */
+  /** The first value read for each key. If the history records no writes, later reads are compared with this value instead of the written one. */
   const shownValues = new Map<Identity, Identity>();
   const problems: string[] = [];
   let reads = 0;
@@ -77,7 +77,7 @@ interface Write {
 }
 
 interface Writes {
-  /** Maps each key to its first write that may have taken effect, or to its last write if all of them failed. */
+  /** Maps each key to its write. If a key was written several times, this is the first write that did not fail, or the last one if all failed. */
   readonly keys: ReadonlyMap<Identity, Write>;
   readonly twice: readonly string[];
 }
@@ -183,7 +183,7 @@ function judgeLosses(
     .filter(isOk)
     .filter(({ invocation }) => invocation.index > recovered)
     .flatMap((pair) => readOf(pair) ?? []);
-  /** Maps each key to its last final read, and records whether any final read returned a value for the key. */
+  /** For each key, the last read of it after recovery, and whether any read after recovery found a value for it. */
   const found = new Map<Identity, { readonly pair: Success; readonly key: unknown; readonly isSeen: boolean }>();
   for (const { pair, keys } of finalReads) {
     for (const { key, value } of keys) {

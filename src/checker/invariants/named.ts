@@ -54,7 +54,8 @@ export const invariants: readonly Invariant[] = [
     recognizes: (history, functions) =>
       areAmong(functions, setVocabulary.functions) &&
       (functions.has('add') || functions.has('broadcast') || functions.has('request')) &&
-      // The reads must have returned lists or no values at all. In the latter case, this could also be a counter history.
+      // Counters also use `add` and `read`, so require a read that returned a list. If no read returned a value at all, the two cannot be told apart,
+      // and this checker accepts the history too.
       (history.some(reads((value) => Array.isArray(value))) || !history.some(reads(isGiven))),
   },
   {
@@ -73,7 +74,8 @@ export const invariants: readonly Invariant[] = [
       areAmong(functions, ['add', 'read']) &&
       functions.has('add') &&
       history.every(isNumberOrNil) &&
-      // Skip this checker if additions return the new value, because the linearizability checker can verify more of such a history.
+      // If `add` returns the counter's new value, leave the history to the linearizability checker. It verifies those results too, whereas this
+      // checker looks only at reads.
       !clientPairs(history).some((pair) => pair.invocation.f === 'add' && returnsSum(pair)),
   },
   {

@@ -38,9 +38,9 @@ export function checkQueue(history: readonly Operation[], options: QueueOptions 
 }
 
 /**
- * Checks a queue that is emptied by `dequeue` or `drain` at the end of the test. Performs the same checks as `checkQueue`, and also requires every
- * element with an acknowledged `enqueue` to be dequeued (`lost`). An element counts as recovered if it was dequeued although its enqueue had an
- * unknown outcome.
+ * Checks a queue that is emptied by `dequeue` or `drain` at the end of the test. Performs the same checks as `checkQueue`, and also reports an
+ * element as `lost` if its `enqueue` was acknowledged but it was never dequeued. An element that was dequeued although its enqueue had an unknown
+ * outcome is not an anomaly; the statistics count it as `recovered`.
  *
  * A dequeue with an unknown outcome may have removed an element without reporting it. If such dequeues could account for all missing elements, the
  * verdict is `unknown`.

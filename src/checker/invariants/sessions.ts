@@ -6,7 +6,10 @@ import { type CheckerResult, citing, counted, enumeration, Findings } from '../v
 import { callsOf, type Vocabulary } from '../vocabulary.ts';
 import { type Identity, identityOf, isOk, operationOutcome, recoveryOf, valueText } from './values.ts';
 
-/** The session guarantees from Terry et al. (PDIS 1994), keyed by the kinds of the earlier and the later operation in a session. */
+/**
+ * The four session guarantees (Terry et al., PDIS 1994), keyed by the pair of operations that each one constrains. For example, `write read` is a
+ * write followed by a read in the same session.
+ */
 const guarantees = {
   'read read': 'monotonic-reads',
   'write read': 'read-your-writes',
@@ -36,13 +39,15 @@ export const sessionsVocabulary: Vocabulary = {
 };
 
 /**
- * Checks the four session guarantees on registers with `write` and `read` operations. Each value must be written only once. Every process is a
- * session, and must never read or write an older version of a key than it has already seen. The version sequences of all sessions must therefore be
- * consistent with a single order that starts with nil. If they are not, they form a cycle, which is reported under the name of the violated
+ * Checks the four session guarantees (read your writes, monotonic reads, monotonic writes and writes follow reads) on registers with `write` and
+ * `read` operations. Each process is one session.
+ *
+ * A session must never go back to an older version of a key. So if it reads or writes A and then B, A must be older than B, and nil is older than
+ * everything. If these constraints from all sessions form a cycle, no version order exists. The cycle is reported under the name of the violated
  * guarantee. Reading a value that was never written is a `garbage-read`.
  *
- * Each key is checked separately, since ordering across keys is a matter of causal consistency. A key cannot be checked if the same value was written
- * to it twice.
+ * Each key is checked separately, since ordering across keys is a matter of causal consistency. Values must be unique: a key cannot be checked if the
+ * same value was written to it twice.
  */
 export function checkSessions(history: readonly Operation[], { initial }: SessionsOptions = {}): CheckerResult {
   const registers = registersOf(history, initial);
@@ -175,7 +180,8 @@ function judgeLosses(register: Register, orders: readonly Order[], recovered: nu
 }
 
 function judgeRead(register: Register, { version, value, index }: Touch, findings: Findings): void {
-  // Nil is the initial state. In a history without writes, the origin of other values is unknown.
+  // Skip the check for never-written values in two cases: the read returned the initial state, or the history records no writes to this key to
+  // compare it with.
   if (version === null || register.writes.size === 0) return;
   const write = register.writes.get(version);
   if (write !== undefined && write.outcome !== 'fail') return;

@@ -41,15 +41,19 @@ export interface SetFullOptions extends SetOptions {
 }
 
 /**
- * Checks a set that clients read throughout the test. `add` inserts one element, and `read` returns all elements. An element is *known* once its add
- * has been acknowledged or a read has returned it. A read is *eligible* for an element if the element's first add began before the read ended. Each
- * known element falls into one of three cases:
- * - The last eligible read contains the element, so the element is stable. Any earlier read that missed the element is stale if it began after the
- *   element was known. The time until the last stale read is the element's visibility delay.
- * - The last eligible read does not contain the element. The element is `lost` if its add was acknowledged before that read, and `vanished`
- *   otherwise. A node may still lag after the run has recovered, so it is enough for one final read to contain the element. Final reads that miss it
- *   count as stale.
- * - No read began after the element was known, so the element cannot be checked.
+ * Checks a set that clients read throughout the test. `add` inserts one element, and `read` returns all elements.
+ *
+ * An element is *known* once its add has been acknowledged or a read has returned it. A read that begins after that point should contain the element.
+ * Each known element is judged by the last read that could have seen it, which is the last read that did not end before the element's first add
+ * began:
+ * - If that read contains the element, the element is stable. Earlier reads that should have contained it but did not are stale. The element's
+ *   visibility delay runs from the time it became known to the start of the last stale read.
+ * - If that read should contain the element but does not, the element is `lost`. If its add had not been acknowledged before the read, it is
+ *   `vanished` instead.
+ * - If no read began after the element became known, the element cannot be checked.
+ *
+ * Final reads, which run after the system has recovered from its faults, are treated more leniently because a node may still lag. It is enough for
+ * one of them to contain the element. The final reads that miss it then count as stale.
  *
  * An element that was never added is `unexpected`, and one that appears twice in a read is `duplicated`. Stale reads are an anomaly (`stale`) only if
  * the set must be linearizable.
@@ -116,7 +120,7 @@ export function checkSetFull(
   });
 }
 
-/** A set element, with the reads that determine its fate. */
+/** A set element, with the reads that decide whether it stayed in the set or was lost. */
 interface Tracked {
   readonly attempt: Attempt;
   /** The index and time of the first operation that proves the element was in the set, or null if there is none. */
@@ -154,7 +158,7 @@ function trackElements(
       const id = identityOf(value);
       const isRepeated = seen.has(id);
       seen.add(id);
-      // Reads are visited in reverse order, so the earliest read wins.
+      // Reads are visited from latest to earliest, so overwriting the entry leaves the earliest read that has the duplicate.
       if (isRepeated) repeated.set(id, { value, read });
       const number = numbers.get(id);
       if (number !== undefined) {
@@ -180,14 +184,15 @@ function witness(element: Tracked, read: Success): void {
 }
 
 /**
- * The elements that have not yet been found missing from any read, ordered by their first add. Reads are processed in reverse invocation order. An
- * element is visited once for each read that contains it and once for the first read that does not, so the total cost is linear.
+ * Finds the latest read that misses each element. Reads are processed from latest to earliest, so an element can be dropped from the list at its
+ * first miss. The list is ordered by when each element was first added. An element is visited once for each read that contains it and at most once
+ * for a miss, so the total cost is linear.
  */
 class Unresolved {
   readonly #elements: readonly Tracked[];
   /**
-   * A linked list of the unresolved elements. Each element's entry holds the index of the next element. The last entry of the array points to the
-   * head of the list.
+   * A linked list of the elements that no read has missed so far. Entry `i` holds the index of the element that follows element `i`. One extra entry
+   * at the end of the array holds the index of the first element.
    */
   readonly #next: Int32Array;
   /** For each element, the number of the last read found to contain it, or -1. Reads are numbered in processing order. */
@@ -203,7 +208,10 @@ class Unresolved {
     this.#marks[number] = turn;
   }
 
-  /** Resolves every unresolved element that this read could have contained but does not, and records the read as the element's `absent` read. */
+  /**
+   * Finds the listed elements that are missing from this read although their add began before the read ended. Records the read as the latest one that
+   * misses each of them, and removes them from the list.
+   */
   miss(read: Success, turn: number): void {
     const count = this.#elements.length;
     let before = count;
@@ -223,8 +231,8 @@ class Unresolved {
 type Fate = 'stable' | 'lost' | 'vanished' | 'never-read' | 'unknown';
 
 /**
- * Returns an element's fate, such as `lost`. `recovered` is the history index at which the system had recovered. After that point, it is enough for
- * one read to contain the element.
+ * Classifies an element, for example as `stable` or `lost`. `recovered` is the history index at which the system had recovered from its faults. If
+ * any read that began after that index contains the element, the element is not lost, even if a later read misses it.
  */
 function fateOf({ attempt, known, present, absent }: Tracked, recovered: number): Fate {
   if (known === null) return 'unknown';

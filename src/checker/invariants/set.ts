@@ -21,9 +21,12 @@ export interface SetOptions {
 }
 
 /**
- * Checks a set against its last successful `read`. That read must contain every element whose `add` was acknowledged before the read began (`lost`).
- * It must not contain elements that were never added (`unexpected`) or duplicates (`duplicated`). An element counts as recovered if it is present
- * although its add had an unknown outcome.
+ * Checks a set against its last successful `read`. Reports three kinds of anomaly:
+ * - `lost`: the read misses an element whose `add` was acknowledged before the read began.
+ * - `unexpected`: the read contains an element that was never added.
+ * - `duplicated`: the read contains an element more than once.
+ *
+ * An element that is present although its add had an unknown outcome is not an anomaly. The statistics count it as recovered.
  */
 export function checkSet(history: readonly Operation[], { initial }: SetOptions = {}): CheckerResult {
   const calls = callsOf(history, setVocabulary);

@@ -39,7 +39,10 @@ export function badInitial(expected: string): UsageError {
 /** A sentinel index for the time before the first operation. */
 export const atFirst = -1;
 
-/** Returns a phrase that says when an element became required, such as `was acknowledged (operation 5)`. */
+/**
+ * Returns a phrase that explains why an element was expected to be present: `was acknowledged (operation 5)`, or `was there at first` for an initial
+ * element.
+ */
 export function acknowledgedAt(index: number | null | undefined): string {
   return index === atFirst ? 'was there at first' : `was acknowledged (operation ${index})`;
 }
@@ -73,8 +76,8 @@ export function isNumeric(value: unknown): value is Numeric {
 }
 
 /**
- * Whether an addition returned the counter's new value. Returns false if the result equals the amount added, because many histories simply echo the
- * amount.
+ * Whether an addition to a counter returned the counter's new value. A result equal to the amount added does not count, because in many histories
+ * `add 5` simply returns 5.
  */
 export function returnsSum({ invocation, completion }: Pair): boolean {
   return completion?.type === 'ok' && isNumeric(completion.value) && completion.value !== invocation.value;

@@ -25,7 +25,7 @@ export interface ObjectCalls {
 
 export interface Parts {
   readonly parts: readonly ObjectCalls[];
-  /** The number of client operations, including those that carry no information. */
+  /** The number of client operations, including those that the search ignores, such as reads that never returned. */
   readonly operations: number;
   /** The number of operations that definitely took effect. */
   readonly required: number;

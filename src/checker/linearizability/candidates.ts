@@ -4,34 +4,37 @@ import type { Outlook } from './outlook.ts';
 import { lowest } from './slots.ts';
 import { none } from './transitions.ts';
 
-/** A sentinel candidate that is not a call. Choosing it means that the next call to complete has no effect. */
+/**
+ * A special value in the list of calls that the search can try next. It stands for applying no call, and instead assuming that the next call to
+ * complete had no effect.
+ */
 export const nobody = -1;
 
 /**
- * Selects the calls that the search tries next, earliest completion first. Each call is paired with its resulting state. If `nobody` is a valid
- * choice, it is tried first.
+ * Selects the calls that the search tries to apply next, each paired with the state it would produce. Calls are tried in order of completion. If the
+ * next call to complete can be assumed to have had no effect, that choice is tried first.
  *
  * Many orders can explain the same history. It is enough to find one in which few writes are visible and each takes effect as late as possible. The
- * following calls are therefore pruned:
- * - Interchangeable calls, except the one that completes first.
- * - An optional call that changes nothing, or that makes a required call impossible (`strands`, `Outlook`).
- * - An overwriting or optional call that can be deferred: no open call can observe its resulting state, it is not the next call to complete, and the
- *   next call to complete does not need to be overwritten now.
- * - An overwrite that directly follows an unobserved overwrite and could have preceded it (that is, it was invoked before `unseenSince`).
+ * following calls are therefore skipped:
+ * - Interchangeable calls, such as two writes of the same value. Only the one that completes first is tried.
+ * - An optional call (one that need not take effect) that changes nothing, or that makes a required call impossible.
+ * - An overwrite or optional call whose resulting state no open call can observe, because it can wait. The next call to complete cannot wait. Nor can
+ *   an overwrite if the next call to complete is a write that it may have to hide.
+ * - An overwrite B directly after an overwrite A that nothing observed, if B was invoked early enough to go before A.
  *
  * This code does not allocate, because the search spends most of its time here.
  */
 export class Candidates {
   readonly #here: SearchConfiguration;
   readonly #outlook: Outlook;
-  /** The candidates that the search has yet to try, as (call, resulting state) pairs. The latest configuration's candidates are on top. */
+  /** The choices that the search has yet to try, as (call, resulting state) pairs. The choices for the most recent search step are on top. */
   readonly stack = new IntList(1 << 8);
   /** The open calls, sorted by completion time. */
   readonly #open: Int32Array;
   #openCount = 0;
   /**
-   * For each action, `#metIn` holds the number of the last `push` that encountered it. `#metAs` is 2 if the action belonged to a required call, or 1
-   * if it belonged only to optional calls.
+   * Used to skip calls with identical actions while collecting candidates. Both arrays are indexed by action. `#metIn` holds the number of the last
+   * collection round that saw the action. `#metAs` is 2 if that round saw it in a required call, and 1 if it saw it only in optional calls.
    */
   readonly #metIn: Int32Array;
   readonly #metAs: Int32Array;

@@ -31,8 +31,8 @@ export interface LinearizabilityOptions {
   /** Resource limits for the check. Each key may use the entire memory budget. */
   readonly budget?: Budget;
   /**
-   * Checks several keys in parallel. If omitted, keys are checked sequentially. `looks` limits each key's search to that many budget checks. A search
-   * checks its budget every few hundred steps.
+   * A function that checks several keys in parallel. If omitted, keys are checked sequentially. `looks` caps the work per key, in units of a few
+   * hundred search steps (the interval at which a search checks its budget).
    */
   readonly sideBySide?: (histories: readonly (readonly Operation[])[], looks: number) => readonly CheckerResult[];
 }
@@ -99,19 +99,19 @@ function check(
 /** The verdict for the calls on one key. */
 type Judged =
   | { readonly kind: 'linearizable' }
-  /** The calls are not linearizable. `anomaly` is null if enough keys have already been described. */
+  /** The calls are not linearizable. Only the first few such keys are explained; `anomaly` is null for the rest. */
   | { readonly kind: 'broken'; readonly anomaly: Anomaly | null }
   | { readonly kind: 'undecided'; readonly reason: () => string };
 
 /**
- * The per-key search limit for each round, measured in budget checks. A search checks its budget every few hundred steps. The first round gives every
- * key a short search, because a single non-linearizable key decides the verdict.
+ * Keys are searched in rounds, and each round retries the undecided keys with a higher work limit. These are the limits per key, in units of a few
+ * hundred search steps. The first round is short so that every key gets an early turn, because a single non-linearizable key decides the verdict.
  */
 const rounds = [40, 2000, Number.POSITIVE_INFINITY];
 
 /**
- * Checks the parts of a history, such as its keys. Once one part is found to be non-linearizable, the search continues on the others only if there is
- * a time limit.
+ * Checks the independent parts of a history, usually one per key. One non-linearizable part decides the verdict. After such a part is found,
+ * undecided parts get further rounds of search only if a time limit bounds the extra work.
  */
 function judgeParts(
   parts: readonly ObjectCalls[],

@@ -7,11 +7,12 @@ import { callOf, dropped, entryKindOf, freed, passed, Trail, used, usedThoughFre
 import { Transitions } from './transitions.ts';
 
 /**
- * The current position of a search: the completions passed so far, the object's state, and the open calls. Each open call is either required (`must`)
- * or optional (`may`). Every change is recorded on the trail so that the search can backtrack.
+ * The current position of a search: the completions passed so far, the object's state, and the open calls. A call is open if it has been invoked but
+ * not yet placed in the order. An open call is either required to take effect (`must`) or optional (`may`). Every change is recorded in an undo log,
+ * the trail, so that the search can backtrack.
  *
- * When a call overwrites the state, required `blind` calls become optional, because each can be assumed to have happened just before the overwrite.
- * This saves the search from guessing the order of writes that were never read.
+ * A *blind* call is a write that is legal in every state. When a call overwrites the state, all open blind calls become optional, because each can be
+ * assumed to have happened just before the overwrite. This saves the search from guessing the order of writes that were never read.
  */
 export class SearchConfiguration {
   readonly transitions: Transitions;
@@ -20,7 +21,8 @@ export class SearchConfiguration {
   /** For each call, 1 if it definitely took effect. */
   readonly #required: Int32Array;
   /**
-   * `action` holds each call's action number. `observes`, `overwrites` and `isBlind` hold 1 if the call's action has that effect, and 0 otherwise.
+   * Four arrays indexed by call. `action` holds the number that identifies the call's action. The others hold 1 for true and 0 for false: `observes`
+   * if the call never changes the state, `overwrites` if it replaces the state entirely, and `isBlind` if it is a write that is legal in every state.
    */
   readonly action: Int32Array;
   readonly observes: Int32Array;
@@ -65,7 +67,10 @@ export class SearchConfiguration {
     this.#needs = needsOf(problem, this.transitions);
   }
 
-  /** Opens the initial calls. This is separate from the constructor because stepping the model may exceed the budget. */
+  /**
+   * Starts the search by opening the calls invoked before the first completion. This is not done in the constructor because it runs the model, which
+   * may exceed the budget.
+   */
   begin(): void {
     if (!this.atEnd) this.#open(0);
   }
@@ -99,7 +104,10 @@ export class SearchConfiguration {
     return isIn(this.must, this.timeline.slot[call] as number);
   }
 
-  /** Whether any required open call would become optional if another call overwrote the state. */
+  /**
+   * Whether an open call that must still take effect is a write that is legal in every state. An overwrite could hide such a write, which would make
+   * it optional.
+   */
   get awaitsOverwrite(): boolean {
     for (let word = 0; word < this.must.length; word++) {
       for (let bits = this.must[word] as number; bits !== 0; bits &= bits - 1) {
@@ -156,7 +164,7 @@ export class SearchConfiguration {
     return this.settle() || observed;
   }
 
-  /** Rolls back changes until the trail has the given length. The caller must restore the state. */
+  /** Backtracks by undoing changes until the undo log has the given length. The object's state is not in that log, so the caller must restore it. */
   undoTo(trailLength: number): void {
     while (this.#trail.length > trailLength) {
       const entry = this.#trail.pop();

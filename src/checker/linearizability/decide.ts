@@ -5,13 +5,20 @@ import { decideByStretches } from './stretches.ts';
 import { linearizationFault } from './verify.ts';
 import { problemWith } from './weaken.ts';
 
-/** The limit on the search that confirms a contradiction, measured in budget checks. A search checks its budget every few hundred steps. */
+/**
+ * The work limit for the search that double-checks a contradiction reported by a model's fast algorithm. The unit is a few hundred search steps (the
+ * interval at which a search checks its budget).
+ */
 const looksPerCheck = 200;
 
 /**
- * Decides whether a problem is linearizable. Tries the model's fast algorithm first, if it has one, then `decideByStretches` if few calls overlap,
- * and finally a full search. The fast algorithm's result is always verified: an order is replayed, and a contradiction is confirmed by searching the
- * few calls involved.
+ * Decides whether a problem is linearizable. Tries three methods in turn:
+ * 1. The model's own fast algorithm, if it has one.
+ * 2. `decideByStretches`, which applies only if few calls overlap.
+ * 3. A full search.
+ *
+ * The fast algorithm's result is always verified. If it returns an order, the order is replayed against the model. If it returns a few contradictory
+ * calls, a search confirms that those calls have no legal order.
  */
 export function decide(problem: Problem, budget: Budget): LinearizationResult {
   return withinBudget(

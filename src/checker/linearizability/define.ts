@@ -86,7 +86,10 @@ function briefOf({ f, asked }: Done): string {
   return asked === null || asked === undefined ? f : `${f} of ${cutInTheMiddle(textOf(asked))}`;
 }
 
-/** Wraps `step` with checks that it is a pure function. The search memoizes results, so each case is checked only once. */
+/**
+ * Wraps the user's `step` function with checks that it is pure. The search caches results, so the checks run only once for each combination of state
+ * and operation.
+ */
 function checkedStep<State>(
   { name, step }: ModelDefinition<State>,
   stateKey: (state: State) => string,

@@ -40,7 +40,10 @@ export function anomalyOf(part: ObjectCalls, witness: Witness): Anomaly {
 
 const cutShort = ' (Fewer operations may show it: the search for them was cut short.)';
 
-/** Returns a failed operation that would have written the value that a call observed, provided no other operation explains that value. */
+/**
+ * Looks for a failed write of a value that this call returned, which suggests that the write took effect after all. Ignores values that another
+ * operation could have written.
+ */
 function failedSource(part: ObjectCalls, call: Pair): Pair | undefined {
   const { pairs, failed, problem } = part;
   const value = call.completion?.type === 'ok' ? call.completion.value : undefined;
@@ -101,8 +104,10 @@ export function searchProgress(part: ObjectCalls, explained: number): string {
 }
 
 /**
- * The source of a value that was read. `pair` is the operation that wrote the value. It is null for the initial value, and also if the source is
- * unknown (`isKnown` is false).
+ * The source of a value that was read. There are three cases:
+ * - An operation wrote the value: `pair` is that operation.
+ * - The value is the initial value: `pair` is null and `isKnown` is true.
+ * - Nothing wrote the value: `pair` is null and `isKnown` is false.
  */
 interface Origin {
   readonly isKnown: boolean;
@@ -151,7 +156,8 @@ function sentenceOf(part: ObjectCalls, witness: Witness, required: readonly numb
     named.length <= mostNamed
       ? enumeration(named)
       : `the ${named.length} operations with it (from ${indices[0]} to ${indices.at(-1)})`;
-  // The unexplained call can be placed in the order, but only by making another call impossible.
+  // The reported call is legal at some point in the order, but placing it there makes another call impossible. The message therefore blames the calls
+  // together.
   if (witness.hasPlace)
     return `${subject}, ${origin === null ? 'which no order explains' : 'but no order explains that'} together with ${given}.`;
   const then = statesInWords(witness);

@@ -4,17 +4,19 @@ const chunkEntries = 1 << 8;
 const headWords = 3;
 
 /**
- * Records the configurations that a search has visited. A configuration consists of the position, the state, and the sets of required and optional
- * open calls. Configuration A covers configuration B if they differ only in their optional calls and A's are a superset of B's. If A leads to no
- * solution, neither does B.
+ * Records the configurations that a search has visited, so that it does not explore them again. A configuration consists of the position in the
+ * history, the object's state, the open calls that must take effect, and the open calls that may.
+ *
+ * Configuration A *covers* B if they are the same except that A has additional optional calls. A then offers every choice that B does, so if A leads
+ * to no solution, B can be skipped.
  */
 export class Memo {
   readonly #setWords: number;
   readonly #entryWords: number;
   readonly #chunks: Int32Array[] = [];
   /**
-   * A hash table of configurations. Each bucket holds the head of a linked list, encoded as the configuration's number plus 1, or 0 if the bucket is
-   * empty. The hash does not include the optional calls.
+   * A hash table of configurations. Configurations that differ only in their optional calls share a bucket and form a linked list. A bucket holds the
+   * number of the list's first configuration plus 1, or 0 if it is empty.
    */
   #table = new Int32Array(1 << 8);
   #entries = 0;
@@ -34,7 +36,9 @@ export class Memo {
     return this.#chunks.length * chunkEntries * this.#entryWords * 4 + this.#table.length * 12;
   }
 
-  /** Adds a configuration unless a known one covers it. Returns whether it was added. */
+  /**
+   * Adds a configuration, unless the same one was already visited with the same optional calls or a superset of them. Returns whether it was added.
+   */
   add(position: number, state: number, must: Int32Array, may: Int32Array): boolean {
     const mask = this.#table.length - 1;
     let at = hashOf(position, state, must) & mask;

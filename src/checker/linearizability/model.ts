@@ -16,7 +16,10 @@ export interface SequentialModel<State = unknown, Action = unknown> {
   readonly functions: readonly string[];
   /** The default semantics for this model's histories, regardless of file format. Users can override them. */
   readonly semantics?: Partial<Semantics>;
-  /** Rewrites operations whose meaning depends on other operations in the history. Returns the full list of operations. */
+  /**
+   * Preprocesses operations that can only be interpreted in the context of the whole history. For example, a refused lock acquire proves nothing if
+   * it overlaps another acquire. Returns all operations, rewritten or not.
+   */
   asMeant?(pairs: readonly Pair[]): readonly Pair[];
   /** Returns the state before the first operation. Throws a BadOperation if the initial value is invalid for this object. */
   initial(semantics: Semantics): State;
@@ -25,7 +28,10 @@ export interface SequentialModel<State = unknown, Action = unknown> {
    * never returned. Only `ok` and `fail` completions count as results. Throws a BadOperation if the model does not accept the operation.
    */
   action(pair: Pair, semantics: Semantics): Action | null;
-  /** Whether an operation's completion reveals its effect. If not, the operation is treated as if it never returned. */
+  /**
+   * Whether an operation's completion shows what the operation did. For example, a dequeue that completed without a value does not. Such an operation
+   * is treated as if it never returned.
+   */
   tells?(invocation: Operation, completion: Operation): boolean;
   /**
    * Whether an operation belongs to this model. Used to distinguish models that share operation names. By default, any operation with a known name is
@@ -52,7 +58,8 @@ export interface SequentialModel<State = unknown, Action = unknown> {
    */
   ends?(action: Action): { readonly from: State | null; readonly to: State | null };
   /**
-   * Whether a later read could still return its result, starting from this state and assuming no intervening overwrite. Returns true when in doubt.
+   * Whether `action` could still be legal at some later point, if the object is now in `state` and is not overwritten in between. For example, an
+   * append-only string that is now "ab" can later be read as "abc", but never as "b". Must return true when in doubt.
    */
   precedes?(state: State, action: Action): boolean;
   /**
@@ -60,13 +67,13 @@ export interface SequentialModel<State = unknown, Action = unknown> {
    */
   reduce?(calls: readonly Call<Action>[], initial: State): Reduced<State, Action> | null;
   /**
-   * Tries to decide a problem with a fast algorithm. Returns null if the algorithm does not apply. The caller verifies the result, so it is allowed
-   * to be wrong. The algorithm must call `look` periodically; `look` throws when time runs out.
+   * Tries to decide a problem with a fast, model-specific algorithm. Returns null if the algorithm does not apply. The caller verifies the result, so
+   * a wrong result cannot cause a wrong verdict. The algorithm must call `look` periodically; `look` throws when time runs out.
    */
   decide?(problem: Problem<State, Action>, look?: Look): Decision<Action> | null;
   /**
-   * A wildcard for an unknown state. Any action that is legal in some state is legal in this one. If a set of calls cannot be explained starting from
-   * this state, those calls are a contradiction regardless of what preceded them.
+   * A wildcard that stands for an unknown state. Any action that is legal in some state is legal in this one. If a set of calls has no legal order
+   * even from this state, it has none whatever came before it.
    */
   readonly anything?: State;
   describeState(state: State): string;
@@ -98,8 +105,8 @@ export interface Semantics {
 }
 
 /**
- * Returns a key's initial value. If the operations have keys, a record is treated as a map from keys to initial values. Otherwise, the record itself
- * is the initial value.
+ * Returns a key's initial value. If the history uses keys and `initial` is a record such as `{ x: 1, y: 2 }`, the key is looked up in it. Otherwise,
+ * `initial` itself is the value.
  */
 export function initialAt(initial: unknown, key: Operation['key']): unknown {
   if (key === undefined || !isRecord(initial)) return initial;
@@ -133,7 +140,8 @@ export interface Reduced<State = unknown, Action = unknown> {
 }
 
 /**
- * A call from a problem, possibly weakened so that it imposes fewer constraints. If the weakened calls contradict each other, so do the originals.
+ * A call that is part of a contradiction. It may be a weakened copy of the original call, one that is easier to satisfy. If even the weakened calls
+ * have no legal order, neither do the originals.
  */
 export interface Item<Action = unknown> {
   /** The number of the original call in its problem. */
@@ -142,8 +150,8 @@ export interface Item<Action = unknown> {
 }
 
 /**
- * The result of a model's fast algorithm: either an order of call numbers that explains the problem, or a small set of calls that no order explains.
- * If that set cannot be explained, neither can the whole problem.
+ * The result of a model's fast algorithm. It is either a legal order of the calls, given as call numbers, or a small set of calls that has no legal
+ * order. Such a set proves that the whole problem is not linearizable.
  */
 export type Decision<Action = unknown> =
   | { readonly kind: 'linearizable'; readonly order: ArrayLike<number> }
@@ -156,7 +164,10 @@ export interface Description {
   readonly brief: string;
 }
 
-/** Thrown when the model does not accept an operation. The caller is responsible for identifying the operation in the error. */
+/**
+ * Thrown when the model does not accept an operation. The message only says what is wrong; the code that catches the error adds which operation it
+ * was.
+ */
 export class BadOperation extends Error {
   override readonly name = 'BadOperation';
 }
@@ -190,8 +201,8 @@ export type SetAction =
 export type LogAction =
   | { readonly f: 'append'; readonly value: string }
   /**
-   * `text` is `values` joined into one string by `textOfList`. `total` is the number of values that the read returned. `values` may be only a subset
-   * of them.
+   * `values` holds some or all of the values that the read returned, and `total` is the number it returned. `text` is `values` as one string, with a
+   * comma before each value.
    */
   | { readonly f: 'read'; readonly values: readonly string[]; readonly text: string; readonly total: number };
 
@@ -205,7 +216,10 @@ function textOfList(values: readonly string[]): string {
   return values.length === 0 ? '' : `,${values.join(',')}`;
 }
 
-/** Whether a write may have been refused. The client returned `false`, which can indicate a refusal. */
+/**
+ * Whether a write completed with the result `false` although it was not writing `false`. Some clients report a refusal this way, so it is unclear
+ * whether the write took effect.
+ */
 export function isDoubtful(invocation: Operation, completion: Operation): boolean {
   return completion.value === false && invocation.value !== false;
 }

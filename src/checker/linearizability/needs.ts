@@ -1,7 +1,10 @@
 import type { Problem } from './model.ts';
 import { none, type Transitions } from './transitions.ts';
 
-/** Tracks two counts for each object state: the required calls that still need that state, and the calls that can still produce it. */
+/**
+ * Lets the search detect dead ends early. For each object state, counts the remaining calls that must take effect and are legal only in that state,
+ * and the remaining calls that can produce it. For example, a read of 3 needs the state 3, and a write of 3 produces it.
+ */
 export class Needs {
   /**
    * `#from` holds the state that each required call needs. `#to` holds the state that each call produces. An entry is `none` if there is no such
@@ -29,8 +32,8 @@ export class Needs {
   }
 
   /**
-   * Whether moving away from the current state with this call would strand other calls. They are stranded if they need this state and no later call
-   * can restore it.
+   * Whether leaving the current state by applying this call is a dead end. It is if another required call needs the current state and no remaining
+   * call can produce that state again.
    */
   strandedBy(call: number, mustHappen: boolean, state: number): boolean {
     if (this.#given[state] !== 0) return false;
@@ -38,14 +41,19 @@ export class Needs {
     return (this.#needed[state] as number) > ownNeed;
   }
 
-  /** Whether a call can be treated as having no effect, because no required call depends on it to produce a state. */
+  /**
+   * Whether the search may assume that a call had no effect. It may not if the call is the only way left to reach a state that a required call needs.
+   */
   canDoWithout(call: number, state: number): boolean {
     const to = this.#to[call] as number;
     return to === none || to === state || this.#needed[to] === 0 || (this.#given[to] as number) > 1;
   }
 }
 
-/** Counts the states that a problem's calls need. Returns null if the model does not define which states its actions need. */
+/**
+ * Counts, for each state, the calls that need it and the calls that produce it. Returns null if the model does not declare the state before and after
+ * each action, or if the initial state is unknown.
+ */
 export function needsOf({ model, initial, calls }: Problem, transitions: Transitions): Needs | null {
   const { anything } = model;
   // The counts are useless if the initial state is unknown (`anything`), because every action is legal in that state.

@@ -34,8 +34,8 @@ interface Path extends OrderStep {
 }
 
 /**
- * Returns the orders that explain the most calls, one per final state, shortest first. Returns null if there are too many calls or the budget runs
- * out.
+ * Returns the legal orders that include as many required calls as possible. Only one order is kept per final state and set of blocked calls. Orders
+ * with the fewest optional calls come first. Returns null if there are too many calls or the budget runs out.
  */
 export function longestOrders(problem: Problem, budget: Budget): readonly PartialOrder[] | null {
   const { calls, model } = problem;
@@ -57,8 +57,8 @@ export function longestOrders(problem: Problem, budget: Budget): readonly Partia
 }
 
 /**
- * Returns every state that is possible while the `unplaced` call is in progress, by trying all orders of the other calls. `unplaced` must be the last
- * call to complete. Returns null if there are too many calls or the budget runs out.
+ * Returns every state that the object can be in while the call `unplaced` is in progress. This is the call that no order explains, and it must be the
+ * last to complete. Tries all orders of the other calls. Returns null if there are too many calls or the budget runs out.
  */
 export function statesDuring(problem: Problem, unplaced: number, budget: Budget): readonly unknown[] | null {
   const { calls, model } = problem;
@@ -97,7 +97,7 @@ function explore(
         if (firstEnd < invoked) continue;
         const following = step(here.state, action);
         if (following.length === 0) continue;
-        // The calls that can still take effect. This excludes optional calls that have already completed.
+        // The calls that can still take effect. An optional call that completed before the chosen call began has missed its chance, so it is dropped.
         const left = here.left.filter((other) => other !== place && (calls[other] as Call).completed > invoked);
         const counts = { length: here.length + 1, required: here.required + (required ? 1 : 0) };
         for (const state of following)

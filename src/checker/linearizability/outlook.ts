@@ -2,16 +2,16 @@ import type { SearchConfiguration } from './configuration.ts';
 import type { Call } from './model.ts';
 
 /**
- * Lets the search backtrack early for models whose state only grows until it is overwritten, such as logs. If a required read must happen before
- * anything can overwrite or shrink the state, the current state must be able to grow into the one that the read returned. If it cannot, no order of
- * the remaining calls is valid.
+ * Lets the search backtrack early for models whose state only grows until it is overwritten, such as logs. It looks ahead to reads that must happen
+ * before anything can overwrite or shrink the state. For example, if such a read returned [1, 2], then appending 2 to an empty log is a dead end,
+ * because [2] can never grow into [1, 2].
  */
 export class Outlook {
   readonly #here: SearchConfiguration;
   readonly #precedes: ((state: unknown, action: unknown) => boolean) | undefined;
   /**
-   * For each call, `#nextOverwriting` holds the next call that may shrink the state, and `#nextObserving` holds the next required read. Either may be
-   * the call itself.
+   * Lookup tables indexed by call number. `#nextOverwriting[i]` is the first call at or after `i` that may overwrite or shrink the state.
+   * `#nextObserving[i]` is the first required read at or after `i`.
    */
   readonly #nextOverwriting: Int32Array;
   readonly #nextObserving: Int32Array;
@@ -33,12 +33,15 @@ export class Outlook {
     }
   }
 
-  /** Whether the model defines `precedes`, which lookahead requires. */
+  /** Whether lookahead is possible. The model must define `precedes`, which says whether a state can still grow into the one that a read returned. */
   get looksAhead(): boolean {
     return this.#precedes !== undefined;
   }
 
-  /** Prepares `isHopeless` for the current configuration. The first `count` entries of `open` are the open calls. */
+  /**
+   * Finds the upcoming reads that `isHopeless` tests against. Must be called again whenever the search moves. The first `count` entries of `open` are
+   * the open calls.
+   */
   lookFrom(open: Int32Array, count: number): void {
     const here = this.#here;
     this.#onlyShrinking = -1;

@@ -3,8 +3,9 @@ import type { ObjectCalls } from './calls.ts';
 import type { Problem, SequentialModel } from './model.ts';
 
 /**
- * An action, annotated with its call's positions in the recorded order. `begin` is the invocation's position, and `end` is the completion's. `clocks`
- * names the process and the node that recorded the call.
+ * An action, annotated with where its call appears in the history as originally recorded, before any allowance for clock skew. `begin` is the
+ * invocation's position, and `end` is the completion's. `clocks` names the process and the node that recorded the call. Positions are only compared
+ * between calls that share one of these clocks.
  */
 interface RecordedAction {
   readonly action: unknown;
@@ -15,13 +16,17 @@ interface RecordedAction {
 
 interface RecordedState {
   readonly state: unknown;
-  /** For each process and node, the highest recorded invocation position among the calls that have taken effect. */
+  /**
+   * For each process and node, the position of its latest invocation among the calls that have taken effect so far. A call that completed before that
+   * position can no longer take effect.
+   */
   readonly latest: ReadonlyMap<string, number>;
 }
 
 /**
- * Returns the problem with stricter ordering constraints. If a single process or node recorded that one call completed before another began, the
- * calls must take effect in that order. Returns null if clock skew is impossible, because the call times already imply those constraints.
+ * Restores ordering constraints that were lost when call times were widened to allow for clock skew. Skew does not affect calls recorded by the same
+ * process or node. If one such call completed before another began, the returned problem requires them to take effect in that order. Returns null if
+ * the history makes no allowance for skew, because no constraints were lost.
  */
 export function inRecordedOrder({ pairs, problem: { model, initial, calls } }: ObjectCalls): Problem | null {
   if (pairs[0]?.invocation.recorded === undefined) return null;
@@ -40,8 +45,8 @@ export function inRecordedOrder({ pairs, problem: { model, initial, calls } }: O
 }
 
 /**
- * Wraps a model so that it also enforces the recorded order. The wrapper rejects a call if another call that began after it completed has already
- * taken effect. Calls are compared using each process's and each node's own records.
+ * Wraps a model so that it also enforces the order in which each process and node recorded its own calls. If one of them recorded that call A
+ * completed before call B began, the wrapper rejects A once B has taken effect.
  */
 function keepingOrder(model: SequentialModel): SequentialModel<RecordedState, RecordedAction> {
   const { name, summary, functions } = model;

@@ -9,8 +9,8 @@ export type LinearizationResult =
   /** The history is linearizable. `order` lists the numbers of the calls that took effect, in an order that explains the history. */
   | { readonly kind: 'linearizable'; readonly order: ArrayLike<number> }
   /**
-   * `explained` is a lower bound on how many calls, taken in completion order, can be explained together. `contradiction`, if known, is a small set
-   * of calls that no order explains.
+   * The history is not linearizable. At least the first `explained` calls to complete have a legal order. `contradiction`, if known, is a small set
+   * of calls that has no legal order.
    */
   | {
       readonly kind: 'not-linearizable';
@@ -63,8 +63,8 @@ function reduce(problem: Problem): {
 }
 
 /**
- * Maps a completion count from the reduced problem back to the original problem. Returns how many original calls completed before completion number
- * `explained` of the reduced problem.
+ * Translates the search's progress from the simplified problem back to the original, which may have more calls. The search got through the first
+ * `explained` completions of the simplified problem. Returns how many original calls completed before the next one.
  */
 function completedBefore(problem: Problem, reduced: Problem, explained: number): number {
   const times = Float64Array.from(reduced.calls, (call) => call.completed).sort();
@@ -135,9 +135,10 @@ class Search {
   }
 
   /**
-   * Continues the search from the current configuration, unless it has already been visited. If the last call overwrote the state,
-   * `overwrittenBefore` is the time of the first completion after the overwrite. It is 0 if the last call was not an overwrite, or if the new state
-   * has already been observed.
+   * Continues the search from the current configuration, unless it has already been visited.
+   *
+   * `overwrittenBefore` is nonzero only if the last call was an overwrite whose value nothing has observed yet. It is then the time of the first
+   * completion after that overwrite. Another overwrite invoked before that time could have gone first, so it need not be tried next.
    */
   #enter(overwrittenBefore: number): void {
     const here = this.#here;
@@ -164,8 +165,8 @@ interface Frame {
   readonly trailLength: number;
   readonly state: number;
   /**
-   * If the last call overwrote the state and nothing has observed the new state yet, the time of the first completion after the overwrite. Otherwise
-   * 0.
+   * Nonzero only if the last call was an overwrite whose value nothing has observed yet. It is then the time of the first completion after that
+   * overwrite. Another overwrite invoked before that time could have gone first, so the search does not try it next.
    */
   readonly unseenSince: number;
   /** The index in the candidate stack at which this configuration's candidates begin. */

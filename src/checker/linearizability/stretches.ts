@@ -56,7 +56,7 @@ export function decideByStretches(problem: Problem, budget: Budget): Linearizati
   return withinBudget(decided, (reason) => ({ kind: 'gave-up', reason, explained: from }));
 }
 
-/** The problem's calls and model. */
+/** The inputs needed to try out orders: the problem's calls, its model, and a step function with a time limit. */
 interface Trying extends Pick<Problem, 'calls' | 'model'> {
   /** The model's step function. Throws BudgetExceeded when time runs out. */
   step(state: unknown, action: unknown): readonly unknown[];

@@ -2,12 +2,12 @@ import { assert } from '../../base/assert.ts';
 import type { Call } from './model.ts';
 
 /**
- * A history's calls, arranged by time so that the search knows which calls are open at each completion. At position `p`, the search has passed the
- * first `p` completions. The next call to complete must take effect either now or after other calls that were invoked before its completion (Wing and
- * Gong 1993; Lowe 2017).
+ * A history's calls, arranged by time so that the search knows which calls are open at each completion. The search moves from one completion to the
+ * next; at position `p`, it has passed the first `p`. To pass a completion, it must apply the completing call. It may first apply any other calls
+ * that have been invoked by then (Wing and Gong 1993; Lowe 2017).
  *
- * Each call is assigned a slot, a small integer that is unique among the calls open at the same time. A set of open calls therefore fits in a few
- * words, regardless of the history's length. Calls that never complete never release their slots.
+ * Each call is assigned a slot, a small integer that is unique among the calls open at the same time. A set of open calls therefore fits in a bitset
+ * of a few words, regardless of the history's length. Calls that never complete never release their slots.
  */
 export interface CallTimeline {
   /** The numbers of the calls that complete, in completion order. */

@@ -35,7 +35,8 @@ export function toldOrder(part: ObjectCalls, { problem, numbers, orders, unplace
   const left = model.describeState(steps.at(-1)?.state ?? initial);
   const setLast = steps.find(({ state }) => model.describeState(state) === left)?.call ?? none;
   const newer = source === none ? none : (writersOf(part, setLast).at(-1) ?? setLast);
-  // If the order starts from an arbitrary state, also show the two writes that make the read stale, unless the order already contains them.
+  // The order may start mid-history from an unknown state, and so omit the writes that make the read stale. In that case, prepend them: the write of
+  // the value that was read, and the write that replaced it.
   const isNew = (call: number): boolean => call !== none && !steps.some((step) => step.call === call);
   const before = initial === model.anything ? [source, newer].filter(isNew) : [];
   if (areInTime(whole.calls, [...before, ...steps.map(({ call }) => call)])) {

@@ -4,8 +4,8 @@ import { IntList } from '../int-list.ts';
  * The events that a search records for a call:
  * - `used`: a required call took effect.
  * - `usedThoughFree`: an optional call took effect.
- * - `freed`: the call became optional.
- * - `dropped`: the call never takes effect.
+ * - `freed`: a required write became optional, because an overwrite may have hidden its effect.
+ * - `dropped`: an optional call completed without being applied.
  */
 export const used = 0;
 export const usedThoughFree = 1;
@@ -55,7 +55,8 @@ export class Trail {
     for (let place = 0; place < this.#entries.length; place++) {
       const entry = this.#entries.at(place);
       if (!isUse(entry)) continue;
-      // An overwrite makes earlier calls optional. The trail lists these calls directly after the overwrite.
+      // The entries directly after an overwrite list the open writes that it may have hidden. Any of them that the search never applied goes just
+      // before the overwrite, where its effect is invisible.
       for (let next = place + 1; next < this.#entries.length; next++) {
         const other = this.#entries.at(next);
         if (other === passed || entryKindOf(other) !== freed) break;

@@ -64,8 +64,8 @@ export class Transitions {
   }
 
   /**
-   * Returns the number of the next state, or `none` if the action is illegal. If there are multiple possible next states, returns a value below
-   * `none`, which `several` expands into their state numbers.
+   * Returns the number of the next state, or `none` (-1) if the action is illegal. If several next states are possible, returns a handle less than
+   * -1. Pass the handle to `several` to get their numbers.
    */
   step(state: number, action: number): number {
     const known = this.#steps.get(state, action);
@@ -73,7 +73,7 @@ export class Transitions {
     return known > 0 ? known - 1 : known;
   }
 
-  /** Expands a `step` result below `none` into the numbers of the possible next states. */
+  /** Returns the numbers of the possible next states, given the negative handle that `step` returns when there is more than one. */
   several(number: number): readonly number[] {
     return this.#several[unknown - number] ?? [];
   }

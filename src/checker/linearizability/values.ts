@@ -24,8 +24,8 @@ function sortedTexts<Item>(items: Iterable<Item>, text: (item: Item) => string):
 }
 
 /**
- * Converts a number to a string, or a numeric string such as "5" to a number, because clients often confuse the two. Returns undefined for any other
- * value.
+ * Returns the same value with the other type: "5" for 5, and 5 for "5". Clients often confuse numbers with numeric strings. Returns undefined for any
+ * other value.
  */
 export function otherKindOf(value: unknown): string | number | undefined {
   if (typeof value === 'number') return `${value}`;

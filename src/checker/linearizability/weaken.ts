@@ -33,7 +33,10 @@ export function windowFrom(model: SequentialModel, items: readonly Item[], start
   });
 }
 
-/** Leaves the call that completes at `end` unchanged, and makes every call that overlaps it optional. */
+/**
+ * Simplifies a counterexample so that its last call, which completes at `end`, starts after all other required calls have completed. Does this by
+ * making every call that overlaps the last one optional.
+ */
 export function oneAfterAll(model: SequentialModel, items: readonly Item[], end: number): Item[] {
   const start = items.find(({ call }) => call.completed === end)?.call.invoked ?? end;
   return items.flatMap((item) => {

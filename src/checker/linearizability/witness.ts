@@ -10,8 +10,8 @@ import { oneAfterAll, prefixUpTo, problemUpTo, problemWith, shrunk, windowFrom }
 /** A small set of calls that no order explains, regardless of the other calls in the history. */
 export interface Witness {
   /**
-   * The linearizability problem that contains only the witness's calls. If earlier calls are irrelevant, its initial state is the wildcard
-   * `model.anything`.
+   * The linearizability problem that contains only the witness's calls. If they contradict each other whatever happened before them, the initial
+   * state is `model.anything`, a wildcard that matches any state.
    */
   readonly problem: Problem;
   /** Maps each call in `problem` to its number in the original problem. */
@@ -23,10 +23,11 @@ export interface Witness {
   readonly unplaced: number;
   /** How many calls in the full history, taken in completion order, are known to have a valid order. */
   readonly explained: number;
-  /** All states that are possible during the `unplaced` call, or null if they are unknown or too numerous. */
+  /** All states that the object can be in while the unexplained call is in progress, or null if they are unknown or too numerous. */
   readonly states: readonly unknown[] | null;
   /**
-   * Whether the `unplaced` call is legal in one of `states`. If so, it can be explained, but only by making another call impossible. True if unknown.
+   * Whether the unexplained call is legal in some state that the object can be in during that call. If so, the call is not wrong by itself, but
+   * applying it makes another call impossible. Also true if those states are unknown.
    */
   readonly hasPlace: boolean;
   /** The longest valid orders of the calls, or null if they are unknown or too numerous. */
@@ -35,14 +36,20 @@ export interface Witness {
   readonly isCutShort: boolean;
 }
 
-/** The limit on a single search for a smaller contradiction, measured in budget checks. A search checks its budget every few hundred steps. */
+/**
+ * Work limits for a single search while a counterexample is being minimized. Searches for the first unexplained call get the higher limit. The unit
+ * is a few hundred search steps (the interval at which a search checks its budget).
+ */
 const looksPerPrefix = 2000;
 const looksPerTry = 40;
-/** The combined limit on all searches for a smaller contradiction, measured in budget checks. A search checks its budget every few hundred steps. */
+/**
+ * The combined work limit for all searches that minimize one counterexample. The unit is a few hundred search steps (the interval at which a search
+ * checks its budget).
+ */
 const mostLooks = 3000;
 /**
- * The combined work limit for all searches for a smaller contradiction. A search is charged roughly one unit per call, once at the start and again at
- * each budget check, because more calls mean larger states and slower steps.
+ * A second combined limit on the searches that minimize a counterexample. This one accounts for problem size, because more calls mean larger states
+ * and slower steps. A search over n calls is charged about n units when it starts, and again every few hundred steps.
  */
 const mostWork = 4_000_000;
 const workPerTry = 100;
@@ -62,8 +69,8 @@ export function findWitness(problem: Problem, { explained, contradiction }: Refu
   }
   const { items, isFirst } = found;
   const witness = smallestOf(problem, items, 0, trial);
-  // The witness omits the calls outside the contradiction, so its possible states only apply to the full history if it starts from the wildcard
-  // state.
+  // This witness was built from only a few of the history's calls, and the omitted calls could have produced other states. Its list of possible
+  // states is therefore discarded, unless the witness assumes nothing about the starting state.
   const { initial } = witness.problem;
   const known = initial === problem.model.anything ? {} : { states: null, hasPlace: true };
   const end = witness.problem.calls[witness.unplaced]?.completed ?? 0;
@@ -77,8 +84,9 @@ export type Refutation = Pick<
 >;
 
 /**
- * Shortens a contradiction by dropping all calls after the first completion that cannot be explained. In the result, `isFirst` indicates whether all
- * earlier calls in the history can be explained. Returns null if the search would take too long and no small contradiction is known.
+ * Looks for an earlier contradiction than the given one, by repeatedly checking the history up to just before the current contradiction's last
+ * completion. Returns the earliest one found. `isFirst` is true if the history before it is known to be linearizable. Returns null if an earlier part
+ * of the history is not linearizable but the check does not say which calls are responsible.
  */
 function earliest(
   problem: Problem,

@@ -5,7 +5,7 @@ import type { Log } from './log.ts';
 import type { Ack, Observations, Read } from './observations.ts';
 import { PositionTable } from './position-table.ts';
 
-/** The gaps in the lost-message check: how many acknowledged messages could not be checked, and on which nodes. */
+/** The acknowledged messages that could not be checked for loss: their number, and the nodes concerned. */
 export interface Acknowledged {
   /** The number of messages that could not be confirmed as delivered on every node. */
   readonly unjudged: number;
@@ -39,7 +39,8 @@ export function judgeAcknowledged(observations: Observations, log: Log, findings
     for (const ack of acks) {
       const verdict = state.judge(ack);
       if (verdict === 'delivered') continue;
-      // A snapshot's contents are not visible. Assume that it contains an acknowledged message if any node delivered that message.
+      // The message's position is covered by a snapshot that the node received, and reads cannot see inside snapshots. Assume that the snapshot
+      // contains the message, provided that some node was seen to deliver it.
       if (verdict === 'restored' && log.sightingOf(ack.id) !== null) {
         restored++;
         continue;
@@ -70,9 +71,9 @@ function readsOfMembers({ nodes, reads, departed }: Observations): Map<string, n
 }
 
 /**
- * The messages that a node has delivered by the end of the run. This includes everything it has delivered since its last boot, and the messages in
- * its snapshot if it reports one. Deliveries from earlier boots fill in positions that no later read covers. They only count up to the highest
- * position seen since the last boot, because the node may have lost anything beyond it.
+ * Reconstructs a node's log as of the end of the run, from the reads of that node. Reads since the node's last restart take priority, along with its
+ * snapshot if it reports one. Reads from before that restart fill in positions that no later read covers. They do so only up to the highest position
+ * seen since the restart, because the node may have lost anything beyond it.
  */
 class FinalState {
   readonly #node: string;
@@ -146,7 +147,7 @@ class FinalState {
 class FinalReads {
   /** The node's final reads, sorted by invocation time. */
   readonly #reads: readonly Read[];
-  /** Entry `i` is the read with the lowest end position among read `i` and all later reads. */
+  /** Entry `i` is the read that reaches the least far into the log, among final read `i` and those invoked after it. */
   readonly #shortest: Read[] = [];
 
   constructor(reads: readonly Read[]) {
@@ -159,7 +160,10 @@ class FinalReads {
     this.#shortest.reverse();
   }
 
-  /** Returns a read that began after `moment` and stops short of `position`, or null if there is none. */
+  /**
+   * Returns a final read that began after the history index `moment` but whose last message lies before log position `position`. Returns null if
+   * there is none.
+   */
   endingBefore(position: number, moment: number): Read | null {
     const first = smallest(0, this.#reads.length, (at) => (this.#reads[at] as Read).invoked > moment);
     const shortest = this.#shortest[first];

@@ -3,8 +3,8 @@ import { broadcastOf, type Observations, type Read } from './observations.ts';
 import { PositionTable } from './position-table.ts';
 
 /**
- * The log shared by all nodes, reconstructed from the reads. Each position holds the first message that was read there. Entries are numbered in the
- * order in which they were first read. Positions may be sparse, so they are only looked up and never iterated over.
+ * The log that all nodes should agree on, reconstructed from the reads. Each position holds the first message that any read returned for it. The
+ * positions seen may have large gaps, so entries are stored and numbered in the order in which they were first read, rather than by position.
  */
 export class Log {
   readonly positions: number[] = [];
@@ -68,7 +68,7 @@ export class Log {
     return this.positions.filter((_, entry) => this.#rivals[entry] !== -1);
   }
 
-  /** Returns the index of the first read that disagrees with the log at this position. The position must be contested. */
+  /** Returns the index of the first read that found a different message at this position than an earlier read did. Such a read must exist. */
   rivalAt(position: number): number {
     return this.#rivals[this.#entries.get(position)] as number;
   }

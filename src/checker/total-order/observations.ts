@@ -11,7 +11,10 @@ export const totalOrderVocabulary: Vocabulary = {
   needsInvocations: true,
 };
 
-/** A history of the `broadcast` workload, with messages represented by numeric IDs. Times are history indices. */
+/**
+ * A history of the `broadcast` workload, preprocessed for checking. Messages are represented by numeric IDs. Invocation and completion times are
+ * given as indices into the history.
+ */
 export interface Observations {
   /** The text of each message, indexed by ID. Messages that were broadcast come first, in the same order as `broadcasts`. */
   readonly messages: readonly string[];
@@ -82,8 +85,8 @@ export function observe(history: Iterable<Operation>): Observations {
 }
 
 /**
- * A client process's most recent operation. `call` is set while the operation is in progress. `broadcast` is also set if the operation is a
- * broadcast.
+ * The operation that a client process has in progress. `call` is its invocation, or null if the process is idle. If the operation is a broadcast,
+ * `broadcast` is the record to fill in when it completes.
  */
 interface Client {
   call: Operation | null;
@@ -92,7 +95,7 @@ interface Client {
 
 type Open<T> = { -readonly [Field in keyof T]: T[Field] };
 
-/** Consumes a history. Allocates only one object per broadcast, because there may be millions of them. */
+/** Builds `Observations` from a history, one operation at a time. Allocates only one object per broadcast, because there may be millions of them. */
 class Observer {
   readonly #clients = new Map<Operation['process'], Client>();
   readonly #numbers = new MessageNumbers();
@@ -123,7 +126,8 @@ class Observer {
     const acks = this.#broadcasts.filter(isAck);
     const expected = new PositionTable(messages.length);
     for (const { position, id } of acks) expected.set(position, id);
-    // Convert the reads after all broadcasts, so that messages that were never broadcast get the highest IDs.
+    // Process the reads only now, when every broadcast message already has its ID. A message's ID then equals its index in `broadcasts`, and any
+    // higher ID marks a message that was delivered but never broadcast.
     const reads = this.#reads
       .sort((a, b) => a.invocation.index - b.invocation.index)
       .map(({ invocation, completion }) => readOf(invocation, completion, this.#numbers, expected))
@@ -204,8 +208,9 @@ function isAck(broadcast: Broadcast): broadcast is Ack {
 }
 
 /**
- * Detects reads that begin after a snapshot. A node that restarts or joins late may receive a prefix of the log as a snapshot, so its response starts
- * later than the requested position. This does not count as a gap, unless the node delivered an earlier position during the same boot.
+ * Infers snapshots that the nodes did not report. A node that restarts or joins late may receive the start of the log as a snapshot. Asked for
+ * messages from position 1, it may then answer from position 50. The skipped positions are treated as a snapshot rather than a gap, unless the node
+ * delivered one of them during the same boot.
  */
 function withRestores(reads: readonly Read[], joined: ReadonlySet<string>): Read[] {
   const bootOf = ({ node, boot }: Read): string => `${boot} ${node}`;

@@ -13,8 +13,9 @@ export interface Claim {
 }
 
 /**
- * All claims, sorted by time. A claim is evidence that a message is at a given log position. Each read contributes one claim, for the highest of its
- * positions on which all nodes agree. Positions on which nodes disagree prove nothing.
+ * All evidence of messages' log positions, sorted by time. Each item is called a claim. An acknowledgement yields one claim, for the acknowledged
+ * position. A read also yields one, for the highest position that it returned. Positions at which nodes delivered different messages prove nothing
+ * and are skipped.
  */
 export class Claims {
   length = 0;
@@ -22,7 +23,7 @@ export class Claims {
   /** The time of each claim, in ascending order. */
   readonly #moments: Float64Array;
   readonly #positions: Float64Array;
-  /** Each claim's source: the index of its acknowledgement, or the index of its read offset by the number of acknowledgements. */
+  /** The source of each claim. With n acknowledgements, a value `i` below n means acknowledgement `i`, and any other value means read `i - n`. */
   readonly #sources: Int32Array;
 
   constructor(observations: Observations, log: Log) {
@@ -76,8 +77,9 @@ function lastAgreed({ from, end }: Read, log: Log): number {
 }
 
 /**
- * Checks real-time order (`realtime`). If one message was acknowledged or delivered before another message's broadcast began, it must have the lower
- * position. A message's position is the one that was acknowledged, or an uncontested position at which it was delivered.
+ * Checks real-time order (`realtime`). If message A was acknowledged or delivered before the broadcast of message B began, A must have a lower
+ * position than B. Positions are taken from acknowledgements and from deliveries, except where nodes delivered different messages at the same
+ * position.
  */
 export function judgeRealtime(observations: Observations, log: Log, claims: Claims, findings: Findings): void {
   const places = new LowestPlaces(observations, log);
@@ -136,8 +138,9 @@ class LowestPlaces {
 }
 
 /**
- * Checks that no position exceeds the number of messages broadcast so far. Positions are consecutive from 1, so a higher position implies a gap or an
- * unknown message below it, even if no read shows one. Skipped if another check has found an anomaly, because that anomaly may be the cause.
+ * Checks that no message has a position higher than the number of broadcasts begun so far. Positions are consecutive from 1. If a message is at
+ * position 10 after only 8 broadcasts, some earlier position must be empty or hold an unknown message, even if no read shows it. Skipped if another
+ * check has found an anomaly, because that anomaly may be the cause.
  */
 export function judgeDensity(observations: Observations, claims: Claims, findings: Findings): void {
   if (findings.total > 0) return;

@@ -10,12 +10,15 @@ interface View {
   readonly reads: Read[];
 }
 
-/** Checks the deliveries from each node boot, both on their own and against other boots. Reports `gap`, `duplicated` and `reordered`. */
+/**
+ * Checks the sequence of messages that each node delivered between restarts. Reports a sequence that skips positions (`gap`), repeats a message
+ * (`duplicated`), or orders two messages differently from another sequence (`reordered`).
+ */
 export function judgeViews(observations: Observations, log: Log, findings: Findings): void {
   for (const read of observations.reads) judgeAnswer(read, findings);
   const views = viewsOf(observations);
   judgeDuplicates(observations, log, new Set(views.values()), findings);
-  // If no position is contested, all nodes delivered the messages in the same order, so there is nothing to compare.
+  // If the reads agree on the message at every position, all nodes delivered in the same order, so there is nothing to compare.
   if (log.contestedCount === 0) return;
   const [here, there] = [new FirstDeliveries(observations), new FirstDeliveries(observations)];
   for (const [rival, others] of rivalsOf(observations, log, views)) {
@@ -53,8 +56,9 @@ function viewsOf({ reads }: Observations): Map<Read, View> {
 }
 
 /**
- * Finds duplicates: messages that a node delivered at two positions within one boot, or that appear twice in the shared log. If two nodes disagree on
- * a message's position, that is a split brain rather than a duplicate.
+ * Finds messages that were delivered at two positions. Either one node delivered the message twice without restarting, or the message appears twice
+ * in the log pieced together from all nodes' reads. The second case ignores positions at which nodes delivered different messages, because those are
+ * reported as a split brain.
  */
 function judgeDuplicates(observations: Observations, log: Log, views: ReadonlySet<View>, findings: Findings): void {
   const found = new Set<number>();
@@ -128,9 +132,10 @@ function duplicate(message: string, first: Delivery, second: Delivery) {
 }
 
 /**
- * Chooses which views to compare. A view consists of the reads from a single boot of a node. Each view that diverges from the shared log is compared
- * with just one rival: the view that supplied the log's message at the first divergent position. That one comparison explains the divergence and
- * keeps the cost linear. The result is grouped by rival.
+ * Chooses which pairs of views to compare for reordered messages. A view is what one node delivered between restarts. Comparing all pairs would be
+ * quadratic, so each view is compared with at most one other, its rival. The rival is the view that was first seen with a different message at the
+ * position where this view first diverges. That one comparison is enough to explain the divergence. Returns a map from each rival to the views to
+ * compare with it.
  */
 function rivalsOf({ reads }: Observations, log: Log, viewOf: ReadonlyMap<Read, View>): Map<View, View[]> {
   const rivals = new Map<View, View[]>();
@@ -144,7 +149,10 @@ function rivalsOf({ reads }: Observations, log: Log, viewOf: ReadonlyMap<Read, V
   return rivals;
 }
 
-/** Returns the log entry at the first position where the view has a different message, or null if there is none. */
+/**
+ * Compares one node's deliveries with the log pieced together from all reads. Returns the number of the log entry at which they first differ, or null
+ * if they agree.
+ */
 function firstDifference(view: View, log: Log): number | null {
   for (const read of view.reads) {
     for (let at = 0; at < read.ids.length; at++) {
@@ -155,7 +163,10 @@ function firstDifference(view: View, log: Log): number | null {
   return null;
 }
 
-/** The first position of each message in one view. The same tables are reused for all views. */
+/**
+ * The position at which one node, during one boot, first delivered each message. An instance can be reloaded with another boot's deliveries, which
+ * avoids allocating new tables.
+ */
 class FirstDeliveries {
   readonly #positions: Float64Array;
   readonly #reads: (Read | undefined)[];
@@ -190,7 +201,7 @@ class FirstDeliveries {
   }
 }
 
-/** A message that appears in two views, with its position in each. */
+/** A message that appears in both delivery sequences being compared, with its position in each. */
 interface Shared {
   readonly message: string;
   readonly here: Delivery;
@@ -236,7 +247,10 @@ function reordered(view: View, rival: View, former: Shared, next: Shared) {
   };
 }
 
-/** Returns the node's name, followed by its boot number if both views belong to the same node. */
+/**
+ * Returns the name to use for a node when two delivery sequences are compared in a message. If both come from the same node, adds the boot number to
+ * tell them apart, as in `n1 (boot 2)`.
+ */
 function nameOf(view: View, other: View): string {
   return view.node === other.node ? `${view.node} (boot ${view.boot})` : view.node;
 }

@@ -41,7 +41,10 @@ function merge(folders: readonly string[], given: NightOutput): number {
   return exitStatusOf(concludeNight(new Terminal(), { ...night, batches }, ending, given).valid);
 }
 
-/** Returns the night's missing shards, such as `2/4`. A shard can be missing because its machine died, for example. */
+/**
+ * Returns the shards of a nightly test run for which there are no results, for example because a machine died. Each is written as in `--shard`, so
+ * `2/4` is the second of four.
+ */
 function missingAmong(shards: ReadonlySet<number>, count: number): readonly string[] {
   const all = Array.from({ length: count }, (_, place) => place + 1);
   return all.filter((number) => !shards.has(number)).map((number) => `${number}/${count}`);

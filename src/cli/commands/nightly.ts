@@ -81,7 +81,7 @@ async function nightlyCommand(given: NightlyArguments, command: Command): Promis
   const { folder } = left ?? createNight(given.nightsDir, plan);
   const letGo = await holdNight({ folder, plan });
   try {
-    // Reread the night's folder, because another process may have added results in the meantime.
+    // Read the night's folder again now that this process holds it exclusively. Another process may have added results since it was first read.
     const night = readNight(folder);
     writeBatches(night);
     if (left !== null)
@@ -145,7 +145,7 @@ async function planOf(
     versions: versions(),
     machines: [`${availableParallelism()} cores, ${Math.round(totalmem() / 2 ** 30)} GB`],
     command: ['raft-chaos', ...process.argv.slice(2).map(shellWord)].join(' '),
-    // All shards of a night derive the same seed without coordinating.
+    // The default seed is today's date, so machines that share one night's runs get the same seed without coordinating.
     seed:
       given.seed === undefined
         ? Number(startedAt.toISOString().slice(0, 10).replaceAll('-', ''))

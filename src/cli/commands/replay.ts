@@ -81,7 +81,7 @@ async function replayCommand(path: string, given: ReplayArguments): Promise<numb
   return status;
 }
 
-/** Returns the reasons why the replay may behave differently from the original run. */
+/** Returns warnings about why the replay may behave differently from the original run, for example because the program's version has changed. */
 function doubts(test: TestRecord): readonly string[] {
   const now = versions();
   const differing = ['raft-chaos', 'program'].filter((part) => test.versions[part] !== now[part]);
@@ -125,7 +125,10 @@ function exactReplay(folder: string, original: SimulatedOriginal): Replay {
   };
 }
 
-/** Whether the node program may have changed since the original run. Always true for a user's program, because its full set of files is unknown. */
+/**
+ * Whether the code that the nodes run may have changed since the original run. Always true for a user's own system, because the harness does not know
+ * which files it consists of and so cannot compare them.
+ */
 function mayHaveChanged({ options, versions }: TestRecord): boolean {
   return options.foreign !== null || isOfAnotherProgram(versions);
 }

@@ -90,16 +90,16 @@ async function shrinkFile(
     checkOptions: ({ operations: left, results: found }) => {
       const words = [...checkOptions, ...meaningOf(format, given)];
       const { summary } = judgeHistory(left, { ...asked, ...semanticsOf({ ...asked, format }), format: 'jsonl' });
-      // `words` includes the options that control how null is interpreted. Some models define their own interpretation, so use these options only if
-      // they leave the verdict unchanged.
+      // `words` adds options such as `--nil-read` to carry over the original file format's conventions. These options would also override a model's
+      // own conventions, which can change the verdict. Suggest them only if rechecking with them gives the same summary.
       return summary === found.summary ? words : checkOptions;
     },
   });
 }
 
 /**
- * Returns the options that preserve the semantics of null and of failed operations. They are needed because the shrunk history is written in a
- * different format from the original.
+ * Returns the `--nil-read` and `--failed-cas` options needed to check the shrunk history in the same way as the original. The shrunk history is
+ * always written as JSON lines, whose defaults for these options may differ from those of the original format.
  */
 function meaningOf(format: HistoryFormat, { nilRead, failedCas }: ShrinkArguments): readonly string[] {
   const [its, ours] = [formatSemantics[format], formatSemantics.jsonl];

@@ -20,7 +20,7 @@ export interface AgentLink {
    * relay.
    */
   relay(): Promise<Duplex>;
-  /** Closes the connection to the agent. Resolves once no agent startup is in progress. */
+  /** Closes the connection to the agent. If a replacement agent is being started, waits for that startup to finish before resolving. */
   close(): Promise<void>;
 }
 

@@ -23,7 +23,7 @@ export interface AttachRequest {
   readonly portOf: (node: string) => number;
   readonly labels: Labels;
   readonly agentImage: string;
-  /** Receives the container watch as soon as it is created. The caller must close it. */
+  /** Receives the subscription to the containers' start and exit events as soon as it is created. The caller must close the subscription. */
   readonly watching: (watch: NodeWatch) => void;
   readonly ended: (exit: NodeExit) => void;
   /** Called after a container restarts. Its new agent has no faults applied yet, and its address may have changed. */
@@ -37,7 +37,8 @@ export interface AttachRequest {
  * Starts an agent in each existing container's namespaces, where it can cut links and observe the node. An agent exits with its container, so a new
  * one is started after every restart.
  *
- * Resolves to the nodes, whose `host` property always returns the current address. Does not settle while any container is still being created.
+ * Resolves to the nodes, whose `host` property always returns the current address. If one agent fails to start, waits for the others to finish
+ * starting before it rejects.
  */
 export async function attachPods(engine: Engine, request: AttachRequest): Promise<readonly PlannedNode[]> {
   const { docker } = engine;
@@ -107,7 +108,7 @@ export async function attachPods(engine: Engine, request: AttachRequest): Promis
 /** A placeholder address for a stopped container, which has none. No packets are sent from it or delivered to it. */
 const noAddress = '255.255.255.255';
 
-/** The replies used in place of the agent's while the node's container is stopped. */
+/** Default replies to agent requests. They are used while the node's container is stopped and therefore has no agent. */
 const answersWithoutAgent: { readonly [Op in AgentOperation]?: AgentCalls[Op]['answer'] } = {
   links: null,
   traffic: {},
@@ -158,8 +159,9 @@ export class GuestAgent implements AgentLink {
   }
 
   /**
-   * Ensures that the running container has exactly one agent, since two would compete for the same port. Called when the engine reports that the
-   * container has started, and when the agent fails to respond to a request. The two often coincide.
+   * Starts an agent for the running container, unless it already has one that responds. Called when the engine reports that the container has
+   * started, and when a request to the agent fails. A restart often triggers both, so calls run one at a time. Two agents would compete for the same
+   * port.
    */
   attach(): Promise<void> {
     return this.#inOrder(async () => {
@@ -172,7 +174,8 @@ export class GuestAgent implements AgentLink {
         if (this.#isClosed) return;
         this.#agent = this.#startAgent();
       }
-      // `startedAgain` updates the other agents. Do not await it, so that the new agent can start concurrently.
+      // The node's address may have changed, so have the current faults sent to all agents again. Do not await this, so that the other agents are
+      // updated while the new one starts.
       this.#request.startedAgain(this.#service.name).catch(() => undefined);
       const agent = await this.#agent;
       if (this.#isClosed) await agent.close();
@@ -208,15 +211,15 @@ export class GuestAgent implements AgentLink {
       return await (await this.#agent).request(op, params);
     } catch (thrown) {
       return this.#afterAttaching(thrown, answersWithoutAgent[op] as AgentCalls[Op]['answer'] | undefined, (agent) =>
-        // Recompute the faults, because they may have changed since the first attempt.
+        // When retrying a `links` request, send the current link faults rather than the original ones, which may be out of date by now.
         agent.request(op, op === 'links' ? (this.#request.faultsAt(this.#service.name) as typeof params) : params),
       );
     }
   }
 
   /**
-   * Retries a failed request with a new agent, because the old one may have died, either on its own or with its container. Resolves to `otherwise` if
-   * the container is not running. Makes several attempts, because the engine is slow to report container exits.
+   * Retries a failed request, replacing the agent if it has died. If the node's container has stopped, resolves to the fallback reply `otherwise`, or
+   * rejects if there is none. Makes several attempts, because the engine may report a container as running for a while after it has exited.
    */
   async #afterAttaching<T>(
     first: unknown,
@@ -250,7 +253,8 @@ export class GuestAgent implements AgentLink {
       return 1;
     } catch (thrown) {
       if (engineStatus(thrown) === statusOfNotRunning) return 0;
-      // A busy engine may report an error even though it killed the container, which may already have restarted.
+      // A busy engine may report an error even though it killed the container. So the kill counts as successful if the container has stopped or
+      // restarted since the request.
       const hasEnded = !this.#life.alive || this.#life.starts > starts || !(await this.#isRunning());
       if (!hasEnded) throw thrown;
       return 1;
@@ -282,7 +286,7 @@ export class GuestAgent implements AgentLink {
     return relayed().catch((thrown) => this.#afterAttaching(thrown, undefined, (agent) => agent.relay()));
   }
 
-  /** Closes the connection to the agent. Resolves once no agent startup is in progress. */
+  /** Closes the connection to the agent. If a replacement agent is being started, waits for it and closes that connection too. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#agent.then((agent) => agent.close()).catch(() => undefined);

@@ -18,9 +18,12 @@ export interface BaseImage {
 }
 
 /**
- * Finds the base image. Uses the image named by RAFT_CHAOS_BASE_IMAGE if that is set. Otherwise uses the default image, from the engine or a
- * registry, and falls back to building one locally from Debian packages. Images already in the engine are used without contacting a registry. Rejects
- * with `no-base-image` on failure.
+ * Returns the image named by RAFT_CHAOS_BASE_IMAGE, if that is set, pulling it if necessary. Otherwise uses the first of these that works:
+ * 1. The default image or an earlier local build, if the engine already has one. No registry is contacted.
+ * 2. The default image, pulled from a registry.
+ * 3. A new image, built locally from Debian packages.
+ *
+ * Rejects with `no-base-image` on failure.
  */
 export async function baseImage(
   docker: Docker,
@@ -130,7 +133,7 @@ async function pullWithLogin(docker: Docker, reference: string): Promise<BaseIma
     const client = await getContainerRuntimeClient();
     await client.image.pull(ImageName.fromString(reference));
   } catch {
-    // The caller reports the error from the first, unauthenticated attempt instead.
+    // Ignore this error. The caller has already tried to pull without credentials, and reports the error from that attempt.
   }
   return findImage(docker, reference);
 }

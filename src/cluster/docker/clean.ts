@@ -47,8 +47,8 @@ interface FoundCluster {
 }
 
 /**
- * The grace period in milliseconds before a new cluster with no running agent may be removed. It applies when the controller is on another machine,
- * where it may still be starting the cluster.
+ * How long to keep a new cluster that has no running agent yet, in milliseconds. This applies when its controller cannot be checked, for example
+ * because it is on another machine. That controller may still be starting the cluster.
  */
 const startupGraceMs = 120_000;
 

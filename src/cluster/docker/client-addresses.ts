@@ -66,7 +66,8 @@ const askEveryMs = 20;
 
 /** Whether packets from this machine reach the node. The node's agent must confirm receipt, because another machine may have the same address. */
 async function isReachable({ address, link }: ReachedNode): Promise<boolean> {
-  // The round number for this probe. It is far larger than those used between agents, so the two cannot collide.
+  // Agents record probes by round number. Pick one far above those that the agents use among themselves, so that their probes are not mistaken for
+  // this one.
   const round = randomInt(2 ** 32, 2 ** 47);
   const socket = createSocket('udp4').on('error', () => undefined);
   try {
@@ -81,8 +82,8 @@ async function isReachable({ address, link }: ReachedNode): Promise<boolean> {
 }
 
 /**
- * Forwards connections from a local port to a node. It accepts every connection, and resets it if the node refuses. This ensures that a client never
- * sees "connection refused" for a request that might have been delivered.
+ * Forwards connections from a local port to a node. It accepts every connection, and resets it if the node then refuses. A client therefore sees
+ * "connection refused" only if its request was certainly not delivered.
  */
 class Forwarder {
   readonly #node: ReachedNode;
@@ -132,7 +133,10 @@ class Forwarder {
     );
   }
 
-  /** Starts the relay that carries all connections to the pod. If the relay exits, the next connection starts a new one. */
+  /**
+   * Starts the relay, a process in the agent's container that carries all forwarded connections over one HTTP/2 session. If the relay exits, the next
+   * connection starts a new one.
+   */
   async #begin(): Promise<ClientHttp2Session> {
     try {
       if (this.#isClosed) throw new ChaosError('stopped', 'the cluster has been stopped');

@@ -4,8 +4,8 @@ import { type ClockShifts, type NodeTime, trueClocks } from './agent/protocol.ts
 import type { Pod } from './make-pods.ts';
 
 /**
- * Skews node clocks through their agents. The shifts are tracked here, because an agent attached to an existing container exits whenever that
- * container stops.
+ * Skews node clocks through their agents. The controller remembers each node's current skew, because an agent may lose it: an agent attached to an
+ * existing container exits whenever that container stops.
  */
 export class AgentClockFaults implements ClockFaults {
   readonly #podOf: (node: string) => Pod;

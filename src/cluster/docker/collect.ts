@@ -12,11 +12,12 @@ export const dataDirectory = '/data';
 const traceName = 'trace.jsonl';
 
 /**
- * Copies a node's output and files to `directory`: `stdout.log`, `stderr.log` and `trace.jsonl`. Files in the node's data directory whose paths match
- * `keep` are copied to `data/`. If `keep` is null, only the output is copied.
+ * Copies a node's output and files to `directory`, even if the node is dead:
+ * - Output printed since `sinceS` (Unix time in seconds) goes to `stdout.log` and `stderr.log`.
+ * - The trace goes to `trace.jsonl`.
+ * - Files in the node's data directory whose paths match `keep` go to `data/`.
  *
- * Also works for dead nodes. An upgraded node has several `containers`, oldest first. Only output printed since `sinceS` (Unix time in seconds) is
- * copied.
+ * If `keep` is null, only the output is copied. `containers` lists the node's containers, oldest first. Each upgrade adds one.
  */
 export async function collectNode(
   containers: readonly Docker.Container[],
@@ -37,11 +38,13 @@ export async function collectNode(
     if (keep === null) return;
     // After an upgrade, the last container has the current data.
     const container = present(containers.at(-1), 'a node has a container');
-    // Copy the trace first and separately, because an archive of the whole directory is truncated if any file shrinks while it is being read.
+    // Copy the trace first and on its own. The archive of the whole data directory is cut short if any file shrinks while it is being read, which
+    // could lose the trace.
     await extract(container, `${dataDirectory}/${traceName}`, (path) =>
       path === traceName ? join(directory, traceName) : null,
     );
-    // `^$` matches nothing, because no path is empty. Return early to avoid reading a database that may be gigabytes in size.
+    // A `keep` pattern of `^$` matches no path, so there is nothing more to copy. Return early to avoid reading a database that may be gigabytes in
+    // size.
     if (keep.source === '^$') return;
     await extract(container, dataDirectory, (path) => {
       const inside = normalize(path).replace(/^data\//, '');

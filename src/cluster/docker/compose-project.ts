@@ -70,7 +70,10 @@ function isOneOff(labels: Readonly<Record<string, string>>): boolean {
 
 /**
  * Picks the network on which clients reach each container: the one that it shares with the most other containers. Rejects with `unsuitable-service`
- * if containers could bypass a partition, or if faults would also affect other containers.
+ * if a container:
+ * - has an IPv6 address, because partitions cut only IPv4.
+ * - shares a network or PID namespace with the host or another container, because faults would affect those too.
+ * - has no network in common with any of the others.
  */
 export async function clientNetworks(
   docker: Docker,
@@ -150,8 +153,8 @@ const lookMs = 50;
 async function runAgain(container: Docker.Container): Promise<void> {
   const state = async () => (await container.inspect()).State;
   const { Paused, Running } = await state();
-  // Only unpause and start the container, without sending any signal. The engine would treat a signal as a stop request and disable the container's
-  // restart policy.
+  // Only unpause and start the container. Do not send it a signal such as SIGCONT: the engine would treat that as a stop request and disable the
+  // container's restart policy.
   if (Paused) {
     await insist(
       () => container.unpause(),

@@ -24,7 +24,7 @@ export async function connectionsOf(docker: Docker, pods: readonly Pod[]): Promi
         if (to !== undefined) return to === node ? [] : [{ from: node, to, port, isOutside: false }];
         const container = containers.find(({ address }) => address === host);
         const own = subnetOfAddress(`${host}/32`);
-        // An unassigned address in a container subnet probably belonged to a node before it restarted.
+        // Ignore an address that is in a container subnet but belongs to no container. It was probably a node's address before that node restarted.
         const isFormer =
           container === undefined && containers.some(({ subnet }) => subnet && own && overlaps(subnet, own));
         return isFormer ? [] : [{ from: node, to: container?.name ?? host, port, isOutside: true }];

@@ -9,7 +9,10 @@ type Damage = { readonly kind: 'impaired'; readonly how: DiskImpairment } | ({ r
 
 const lookMs = 5;
 
-/** Injects disk faults through the nodes' agents. The nodes must have been started by the launcher. */
+/**
+ * Injects disk faults through the nodes' agents. The nodes must have been started through the launcher (see `launcher.ts`), which lets the agents
+ * intercept their disk system calls.
+ */
 export class AgentDiskFaults implements DiskFaults {
   readonly #linkOf: (node: string) => AgentLink;
   /** Active disk damage, keyed by fault name. */
@@ -50,8 +53,8 @@ export class AgentDiskFaults implements DiskFaults {
   }
 
   /**
-   * Blocks the node's disk calls, starting with call number `atCall`. Resolves to a description of that call, or to null if the node does not reach
-   * it within `patienceMs`.
+   * Makes the node's `atCall`-th disk system call from now, and all later ones, hang. Resolves to a description of that call, such as
+   * `fdatasync of /data/log`, or to null if the node does not reach it within `patienceMs`.
    */
   async stopBefore(node: string, atCall: number, patienceMs: number): Promise<string | null> {
     const link = this.#linkOf(node);
@@ -67,8 +70,10 @@ export class AgentDiskFaults implements DiskFaults {
   }
 
   /**
-   * Reports whether a disk fault explains a node's exit. Resolves to `broken` if the fault is still active, `mended` if the node hit an error or a
-   * flipped bit before the disk was repaired, and null otherwise.
+   * Reports whether an injected disk fault explains a node's exit:
+   * - `broken`: the node's disk still has a fault.
+   * - `mended`: the fault has been removed, but the process that exited had received an injected error or may have read a flipped bit.
+   * - null: no disk fault explains the exit.
    */
   async explains(node: string): Promise<'broken' | 'mended' | null> {
     const wasMisled = this.#misled.delete(node);

@@ -132,7 +132,7 @@ export class DockerCluster implements Cluster {
     // docker-compose nodes cannot be paused with signals. The signals would go through the engine, which would disable the container's restart
     // policy.
     this.pauseMethods = isProject(system.image) ? ['freezer'] : ['freezer', 'signal'];
-    // docker-compose nodes cannot be detached. Their containers outlive the run anyway.
+    // Detaching leaves the nodes running after the run. It is not offered for docker-compose nodes, whose containers keep running anyway.
     this.detach = isProject(system.image) ? null : () => this.#detach();
     this.partitions = {
       cut: async (fault, links) => this.#started().cut(fault, links),
@@ -219,10 +219,10 @@ export class DockerCluster implements Cluster {
 
   call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void {
     assert(this.nodes.includes(node), () => `${node} is a node of this cluster`);
-    // Fail calls to a dead node without connecting. A forwarded port would accept the connection, so the client could not be sure that its request
-    // was never delivered.
+    // If the node is dead, fail with `connection-refused` without connecting, so the client knows that its request was not delivered. A forwarded
+    // port would accept the connection and then reset it, which leaves the outcome unknown.
     const pod = this.#made.pod(node);
-    // A powered-off node does not refuse connections. It stays silent.
+    // A powered-off node is the exception. It stays silent instead of refusing connections, so send the request and let it time out.
     const isReachable = pod?.life.alive === true || pod?.process.isPowerOff === true;
     if (isReachable && this.#clientAddresses !== null)
       outsideOfDrivers(() => this.#client.call(this.clientAddress(node), request, timeoutMs, done));
@@ -307,7 +307,8 @@ export class DockerCluster implements Cluster {
       }
       await removeFromEngines(this.#engines, this.#id, this.#dockerOptions.say);
     }
-    // Dismiss the watchdog only after everything has been removed. If removal fails, the watchdog retries after this process exits.
+    // The watchdog is a separate process that removes the cluster once this process exits. Dismiss it only after everything has been removed, so that
+    // it tries again if the removal above fails.
     await this.#dismissWatchdog();
   }
 

@@ -26,7 +26,7 @@ interface DockerNodesOptions {
   /** The value of RAFT_CHAOS_SUBNET, or null if it is unset. */
   readonly subnet: string | null;
   readonly say: (line: string) => void;
-  /** The disk fault injector, or null if the nodes are not started by the launcher. */
+  /** The disk fault injector, or null if disk and power faults are disabled. */
   readonly disks: AgentDiskFaults | null;
   /** Called after an existing container has restarted and been given a new agent. */
   readonly startedAgain: (node: string) => Promise<void>;
@@ -56,7 +56,8 @@ export class DockerNodes {
     this.#plan = { id: clusterId, seed: cluster.seed, nodes: [], dependencies: [], options: systemOptions };
     this.crashes = new CrashReports({
       agentAnswers: async (node) => {
-        // An agent attached to an existing container always exits with the node, so its exit says nothing about whether the node crashed.
+        // Skip this check for containers that the harness did not create. There, the agent always exits with the node, so a missing agent does not
+        // rule out a crash.
         if (!this.#isAttached)
           await present(this.links.get(node), 'an agent is there before its node').request('state', {});
       },
@@ -195,7 +196,7 @@ export class DockerNodes {
 }
 
 interface CrashWitness {
-  /** Rejects if the node's agent has exited. A node that exited together with its agent did not crash. */
+  /** Rejects if the node's agent has exited. An agent's exit kills its node, so in that case the node's exit does not count as a crash. */
   agentAnswers(node: string): Promise<unknown>;
   /** The last lines of the node's output, with a note if it ran out of memory. */
   lastWords(node: string): Promise<string>;
@@ -206,7 +207,7 @@ interface CrashWitness {
   lackedMemory(node: string): Promise<'memory-limit' | 'machine-memory' | null>;
   /** Reports whether a disk fault explains the node's exit, and if so, whether the fault is still active. */
   diskExplains(node: string): Promise<'broken' | 'mended' | null>;
-  /** Whether the system relies on a supervisor to restart its nodes. */
+  /** Whether the system expects a supervisor to restart crashed nodes. If so, the harness restarts them. */
   readonly isSupervised: boolean;
   revive(node: string): Promise<void>;
   /** Records that the node will not be restarted. */
@@ -253,7 +254,8 @@ class CrashReports {
 
   async #report({ node, exitCode, isAskedToEnd, kill, signalled }: NodeExit): Promise<void> {
     if (isAskedToEnd) return;
-    // An exit caused by the harness's SIGKILL is not a crash. Any other exit code means that the process exited on its own before the signal arrived.
+    // Exit code 137 after the harness sent SIGKILL is not a crash. With any other exit code, the process exited on its own before the signal arrived,
+    // so it may have crashed.
     if (exitCode === killedExitCode && (await kill?.catch(() => true))) return;
     const agentLives = await this.#witness.agentAnswers(node).then(
       () => true,
@@ -272,7 +274,10 @@ class CrashReports {
     else await this.#revive(node);
   }
 
-  /** Increments and returns the node's count of consecutive restarts. Returns null if the limit has been reached or there is no supervisor. */
+  /**
+   * Counts one more consecutive restart of the node, and returns the new count. Returns null if the node should stay down, because it has been
+   * restarted too many times in a row or the system does not ask for restarts.
+   */
   #nextRestart(node: string): number | null {
     if (!this.#witness.isSupervised) return null;
     const { inARow, atMs } = this.#restarts.get(node) ?? { inARow: 0, atMs: 0 };
@@ -285,7 +290,7 @@ class CrashReports {
   async #revive(node: string): Promise<void> {
     await sleep(restartDelayMs);
     if (this.#stopped) return;
-    // There is no need to report a failed restart, because the recovery phase will notice the missing node.
+    // Ignore a failed restart. The recovery phase at the end of the run will notice that the node is missing.
     await this.#witness.revive(node).catch(() => undefined);
   }
 

@@ -200,8 +200,8 @@ async function tryPower(link: AgentLink): Promise<readonly [true, string]> {
 const resetWithinMs = 10_000;
 
 /**
- * Checks that clients can reach a container by connecting to a closed port. Only the container can refuse the connection, so a reset proves that it
- * was reached.
+ * Checks that clients can reach a container. If they have to use port forwarding, connects to a port on which nothing listens in the container. The
+ * forwarder passes the container's refusal on as a reset, so a reset counts as success and a timeout as failure.
  */
 async function tryClients(node: ReachedNode): Promise<readonly [true, string]> {
   const addresses = await clientAddresses('auto', [node], () => 1);

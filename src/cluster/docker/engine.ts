@@ -41,7 +41,10 @@ export async function connectEngines([first, ...others]: readonly string[]): Pro
 
 interface EngineInfo {
   readonly ID: string;
-  /** The machine's hostname. Engines are compared by both name and ID, because cloned virtual machines share an engine ID. */
+  /**
+   * The machine's hostname. It helps to detect an engine that is listed twice. The engine ID alone is not enough, because cloned virtual machines
+   * share it.
+   */
   readonly Name: string;
   readonly Swarm?: { readonly NodeID?: string; readonly ControlAvailable?: boolean };
   readonly CgroupDriver?: string;
@@ -49,8 +52,9 @@ interface EngineInfo {
 }
 
 /**
- * Chooses the parent cgroup for a run's containers. Without systemd, the engine puts all containers in one cgroup, which gets the CPU share of a
- * single ordinary process. The run's containers are therefore placed outside that cgroup, unless the engine is rootless.
+ * Chooses the parent cgroup for a run's containers. Without systemd, the engine puts all containers under one cgroup, so together they get only the
+ * CPU share of one ordinary process. To give each container its own share, they are placed directly under the root cgroup instead. Rootless engines
+ * keep their default.
  */
 function ownShare({ CgroupDriver, SecurityOptions }: EngineInfo): Engine['share'] {
   const isRootless = SecurityOptions?.some((option) => option.includes('rootless')) === true;
@@ -113,8 +117,8 @@ export async function connectEngine(address = engineAddress()): Promise<Engine> 
 }
 
 /**
- * Calls `make` to create an engine client, with DOCKER_HOST temporarily set to `address`. The client supports every address scheme, including
- * `ssh://`, but only reads such addresses from the environment.
+ * Calls `make` to create a dockerode client, with DOCKER_HOST temporarily set to `address`. dockerode can parse any engine address, including
+ * `ssh://`, but only when it reads the address from that variable.
  */
 function atAddress<Client>(address: string, make: () => Client): Client {
   const { DOCKER_HOST: former } = process.env;
@@ -140,8 +144,8 @@ export function engineStatus(thrown: unknown): number | null {
 }
 
 /**
- * Waits for the engine to finish a pull, import or build. On failure, rejects with the reported error and the last lines of output. The HTTP status
- * does not reflect such failures.
+ * Waits for the engine to finish a pull, import or build. The engine reports failures in its progress stream, not in the HTTP status. On failure,
+ * rejects with the reported error and the last lines of output.
  */
 export function workDone(docker: Docker, report: NodeJS.ReadableStream): Promise<void> {
   return new Promise((resolve, reject) => {
@@ -149,7 +153,8 @@ export function workDone(docker: Docker, report: NodeJS.ReadableStream): Promise
       const error = failure?.message ?? lines.find((line) => line.error !== undefined)?.error;
       if (error === undefined) return resolve();
       const printed = stripVTControlCharacters(lines.map((line) => line.stream ?? '').join(''));
-      // Only the last step failed. If its command is a pipeline, the cause may appear above the last program's output.
+      // A build stops at the step that fails, so keep only the last step's output. Keep several lines of it, because in a shell pipeline the real
+      // error may be followed by output from later programs.
       const [lastStep = ''] = printed.split(/^Step \d+\/\d+ : /m).slice(-1);
       const tail = lastStep.trim().split(/\s*\n/).slice(-8).join('; ');
       reject(new Error(tail === '' ? error : `${error} (${tail})`));

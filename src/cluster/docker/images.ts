@@ -25,9 +25,9 @@ import { programContext } from './program-context.ts';
 /** The images for a cluster's containers. */
 export interface PodImages {
   readonly base: BaseImage;
-  /** The node image, or null if the system defines its own containers or uses existing ones. */
+  /** The image that the nodes run. Null if the system supplies its own container definitions or uses existing docker-compose containers. */
   readonly node: BaseImage | null;
-  /** The dependencies' images, by name. An entry is null in the same cases as `node`. */
+  /** The dependencies' images, by name. An entry is null if the dependency supplies its own container definition or uses an existing container. */
   readonly dependencies: ReadonlyMap<string, BaseImage | null>;
   /** The image for upgrades. Same as `node` if the system defines none. */
   readonly upgrade: BaseImage | null;
@@ -136,8 +136,8 @@ class ImageBuilder {
     if ('container' in image || 'compose' in image) return null;
     const { dockerfile, context = dirname(dockerfile), buildArguments = {} } = image;
     if (typeof context !== 'string') return this.image(name, await contextOf(dockerfile, context), buildArguments);
-    // Always ask the engine to build this image, and rely on its build cache. A digest of the files cannot tell whether the image is up to date,
-    // because only the engine applies .dockerignore.
+    // Always ask the engine to build this image, and rely on its build cache. Hashing the build context to detect changes would not work here,
+    // because only the engine knows which files .dockerignore excludes.
     const reference = `${name}:latest`;
     const source = { context, src: await readdir(context) };
     await this.#build(reference, source, { dockerfile: relative(context, dockerfile), buildArguments });
@@ -151,7 +151,10 @@ class ImageBuilder {
     return present ?? this.#fromContext(reference, context, buildArguments);
   }
 
-  /** Builds an image from conda packages. The tag covers the package names but not their contents, to avoid reinstalling them for every run. */
+  /**
+   * Builds an image from conda packages, unless it already exists. The image tag is a hash of the requested package names, not of the installed
+   * files. An existing image can therefore be found without installing the packages first.
+   */
   async #condaImage(name: string, { conda, run = [] }: CondaPackages): Promise<BaseImage> {
     const dockerfile: BuildContext = new Map([['Dockerfile', { text: condaDockerfile(conda, run) }]]);
     const reference = await this.#referenceOf(name, dockerfile, {});

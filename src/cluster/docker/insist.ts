@@ -1,11 +1,11 @@
 /**
- * Retries an engine request until it takes effect, as determined by `holds`. An error does not necessarily mean failure: engines also reject requests
- * for something already done, and the error messages vary.
+ * Sends an engine request by calling `ask`. If it fails, calls `holds` to check whether the desired state has been reached anyway, and retries if
+ * not. The check is needed because engines also reject requests for something already done, with error messages that vary.
  *
  * Some requests succeed only on retry. Under cgroup v1, a container cannot be frozen while one of its processes is forking ("unable to freeze"), and
  * runc expects the caller to try again (opencontainers/runc, pull request 4388).
  *
- * Rejects with the last error from `ask`.
+ * Rejects with the last error from `ask` if all attempts fail.
  */
 export async function insist(ask: () => Promise<unknown>, holds: () => Promise<boolean>): Promise<void> {
   for (let asked = 1; ; asked++) {

@@ -4,12 +4,16 @@ import type Docker from 'dockerode';
 import { ChaosError } from '../../base/errors.ts';
 import { nodeImageFolder } from './images.ts';
 
-/** The launcher's path in the node's container. The agent uses this path to identify the node's program. */
+/**
+ * The path of the launcher in the node's container. The launcher is a small executable that sets up the interception of disk system calls and then
+ * runs the node's program. The agent recognizes the node's process by this path.
+ */
 const launcherPath = '/raft-chaos-launch';
 
 /**
- * Rewrites a container's settings so that the launcher starts its program, with the original entrypoint and arguments. This lets the agent make the
- * disk slow, full or faulty, and undo unsynced writes. Rejects with `cannot-launch` if the image does not support this.
+ * Rewrites a container's settings so that its original entrypoint and arguments run under the launcher, which hands the program's disk system calls
+ * to the agent. This lets the agent make the disk slow, full or faulty, and undo unsynced writes. Rejects with `cannot-launch` if the image is not
+ * for x86-64 or there is no program to run.
  */
 export async function launched(
   docker: Docker,
@@ -37,8 +41,8 @@ function cannotLaunch(why: string): ChaosError {
 }
 
 /**
- * Returns the launcher executable, keyed by its path in the container. It consists of the machine code followed by the filter that selects which
- * system calls wait for the agent.
+ * Returns the launcher executable, keyed by its path in the container. It consists of the machine code followed by a seccomp filter, which selects
+ * the system calls that the agent intercepts.
  */
 export async function launcherFile(): Promise<Readonly<Record<string, Buffer>>> {
   const code = await readFile(join(nodeImageFolder, 'machine-code', 'launch-x86-64.bin'));
@@ -56,7 +60,10 @@ const pageBytes = 4096;
 const calls = {
   /** Calls that write to a file descriptor. */
   writes: { write: 1, pwrite64: 18, writev: 20, pwritev: 296, pwritev2: 328 },
-  /** The other calls that wait for the agent. The agent holds `execve` until it is ready. */
+  /**
+   * The other system calls that the agent intercepts. `execve` is included so that the agent can delay the start of the node's program until the
+   * agent is ready.
+   */
   others: {
     ...{ execve: 59, fsync: 74, fdatasync: 75, truncate: 76, ftruncate: 77, rename: 82, unlink: 87, sync: 162 },
     ...{ unlinkat: 263, renameat: 264, fallocate: 285, syncfs: 306, renameat2: 316, msync: 26, copy_file_range: 326 },
@@ -79,10 +86,11 @@ function filter(): readonly Buffer[] {
   };
   const each = (numbers: Readonly<Record<string, number>>, then: readonly Buffer[]): Buffer[] =>
     Object.values(numbers).flatMap((number) => [instruction(jumpIfEqual, number, 0, then.length), ...then]);
-  // The filter's input holds the system call number, the architecture, the instruction pointer and the arguments, in that order.
+  // Byte offsets into the filter's input, `struct seccomp_data`. It holds the system call number, the architecture, the instruction pointer and the
+  // arguments, in that order.
   const [numberAt, processorAt, firstArgumentAt] = [0, 4, 16];
   const x8664 = 0xc000003e;
-  // Never treat stdin, stdout or stderr as one of the node's files.
+  // Intercept a write only if its file descriptor is greater than 2, so that disk faults never affect stdin, stdout or stderr.
   const isFile = [
     instruction(load, firstArgumentAt),
     instruction(jumpIfGreater, 2, 0, 1),

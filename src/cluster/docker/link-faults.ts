@@ -62,7 +62,7 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
 
   /**
    * Sends the current faults to all agents, for example after an agent is replaced or an address changes. Each agent gets the complete list for its
-   * node. Lists are delivered in call order, so the latest one takes effect even if an earlier call failed.
+   * node, which replaces the previous list. Lists arrive in call order, so one successful call makes up for any earlier call that failed.
    */
   async apply(): Promise<void> {
     await Promise.all(this.#nodes.map(({ node, link }) => link.request('links', this.faultsAt(node))));
@@ -109,7 +109,7 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
       sender.link.request('traffic', {}),
       receiver.link.request('traffic', {}),
     ]);
-    // Two nodes may share several networks, but in practice use only one, so return the counters for the busiest.
+    // Two nodes may share several networks, but in practice use only one. Return the counters for the network that carried the most packets.
     const received = addressesFor(receiver, sender).map((address) => byReceiver[address] ?? noTraffic);
     const sent = addressesFor(sender, receiver).map((address) => bySender[address]?.duplicated ?? 0);
     const busiest = received.reduce((most, one) => (one.sent > most.sent ? one : most), noTraffic);
@@ -146,7 +146,8 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
         return node.link.request('probe', { round, peers, waitMs: probeWaitMs });
       }),
     );
-    // Query the agents only after they have all sent their probes. Otherwise a slow agent could appear to be cut off.
+    // Ask the agents whose probes they received only after all of them have sent theirs. Otherwise an agent that is slow to send could appear to be
+    // cut off.
     const heard = await Promise.all(
       this.#nodes.map(async ({ node, link }) => {
         const senders = await link.request('heard', { round });

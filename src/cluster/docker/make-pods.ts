@@ -56,7 +56,7 @@ interface PodsRequest {
   /** The subnet to use. Null to find a free one. */
   readonly subnet: string | null;
   readonly watch: NodeWatch;
-  /** Whether to enable disk and power faults. If so, the nodes are started by the launcher, which slows them down. */
+  /** Whether to enable disk and power faults. These require intercepting the nodes' disk system calls, which slows the nodes down. */
   readonly hurtsDisks: boolean;
   /** Called before each step. Throws if the cluster has been stopped. */
   readonly throwIfStopped: () => void;
@@ -69,9 +69,9 @@ interface PodsRequest {
 }
 
 /**
- * Creates the network, then the dependencies' pods, and then all other pods in parallel. Does not settle while anything is still being created, so
- * that a subsequent cleanup finds everything. Calls `linked` for each agent and `made` for each pod that was created, even if the promise ultimately
- * rejects.
+ * Creates the network, then the pods of the system's dependencies, and then all other pods in parallel. Reports each agent to `linked` and each pod
+ * to `made` as it is created, even if another one fails. On failure, waits for all creations in progress before rejecting, so that the cleanup finds
+ * everything.
  */
 export async function makePods(engines: Engines, request: PodsRequest): Promise<ClusterNetwork> {
   const { runId, nodes, system, labels, throwIfStopped } = request;
@@ -249,7 +249,7 @@ interface NodeOptions extends PlannedContainer {
   readonly settings: ContainerSettings;
   readonly agentId: string;
   readonly labels: Labels;
-  /** Whether the launcher starts the node's program. */
+  /** Whether to run the node's program under the launcher, which lets the agent intercept its disk system calls. */
   readonly isLaunched: boolean;
   /** An archive of the initial data directory. Null or absent to start with an empty directory. */
   readonly data?: NodeJS.ReadableStream | null;
@@ -273,7 +273,8 @@ export async function startNodeContainer({ docker, share }: Engine, options: Nod
         ...host,
         NetworkMode: `container:${agentId}`,
         PidMode: `container:${agentId}`,
-        // The harness reads the node's output through the engine, which not every log driver supports.
+        // Force the `json-file` log driver. The harness reads the node's output through the engine, and the engine's default driver may not support
+        // that.
         LogConfig: { Type: 'json-file', Config: {} },
       },
     });

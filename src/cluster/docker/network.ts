@@ -22,8 +22,8 @@ interface NetworkOptions {
 }
 
 /**
- * Creates the cluster's network. The harness picks the subnet, because an engine can allocate only about thirty on its own. Rejects with `bad-subnet`
- * (a UsageError), `address-range-taken`, or `no-network` if the engine refuses for any other reason.
+ * Creates the cluster's network. The harness picks the subnet itself, because an engine's default address pools hold only about thirty networks.
+ * Rejects with `bad-subnet` (a UsageError), `address-range-taken`, or `no-network` if the engine refuses for any other reason.
  */
 export async function createNetwork(docker: Docker, options: NetworkOptions): Promise<ClusterNetwork> {
   if (options.subnet !== null) {
@@ -51,8 +51,8 @@ function* candidates(size: number): Generator<Subnet> {
 }
 
 /**
- * Tries to create the network in this subnet. Returns null if the subnet overlaps another network or a host interface. The engine does not check host
- * interfaces itself.
+ * Tries to create the network in this subnet. Returns null if the subnet overlaps another Docker network or one of the host's interfaces. The host's
+ * interfaces are checked here, because the engine does not check them.
  */
 async function tryCreate(docker: Docker, options: NetworkOptions, subnet: Subnet): Promise<ClusterNetwork | null> {
   if (hostInterfaceIn(subnet) !== null) return null;

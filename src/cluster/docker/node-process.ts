@@ -53,7 +53,7 @@ export class NodeProcess {
     return this.#inOrder(() => this.#kill());
   }
 
-  /** Kills the node and undoes its unsynced writes. All of its traffic is dropped until it restarts. */
+  /** Simulates a power cut: kills the node and undoes its unsynced writes. All of its traffic is dropped until it restarts. */
   cutPower(): Promise<void> {
     return this.#inOrder(async () => {
       if (this.#isPowerOff) return;
@@ -112,8 +112,8 @@ export class NodeProcess {
   }
 
   /**
-   * Calls `work` while all of the node's threads are stopped. A container that the harness did not create is frozen for the duration. In other
-   * containers, the agent halts the processes itself.
+   * Runs `work`, an agent request that needs all of the node's threads to be stopped. The agent normally stops them itself. It cannot do so in a
+   * container that the harness did not create, so such a container is frozen through the engine until `work` finishes.
    */
   whileHalted<T>(work: () => Promise<T>): Promise<T> {
     return this.#inOrder(async () => {
@@ -163,14 +163,15 @@ export class NodeProcess {
     if (!this.#life.alive) return;
     this.#life.kill = this.#control.signal('SIGKILL').then((met) => met > 0);
     await this.#life.kill;
-    // Under cgroup v1, a frozen process does not die until it is thawed. It executes no further instructions before dying.
+    // Under cgroup v1, a frozen process does not die until it is thawed, so thaw it now. With SIGKILL pending, it dies without running any more of
+    // its code.
     if (this.#paused.has('freezer')) await this.#thaw();
     await this.#life.until(({ alive }) => !alive, `${this.#node} has ended`);
   }
 
   async #resume(): Promise<void> {
     if (!this.#life.alive) return;
-    // Thaw before sending SIGCONT, because there is no way to tell whether a frozen process is still stopped by a signal.
+    // Thaw before sending SIGCONT. The agent waits until it sees the signal take effect, and it cannot see that in a frozen process.
     if (this.#paused.has('freezer')) await this.#thaw();
     if (this.#paused.has('signal')) await this.#control.signal('SIGCONT');
     this.#paused.clear();
@@ -180,7 +181,7 @@ export class NodeProcess {
     this.#isWantedDead = false;
     if (this.#life.alive) {
       if ((await this.#control.look()).process !== null) return;
-      // The node has just exited, but the engine has not reported it yet.
+      // The process is gone, but the engine has not reported its exit yet. Wait for that report before starting the container again.
       await this.#life.until(({ alive }) => !alive, `${this.#node} has ended`);
     }
     if (this.#life.removed) {
@@ -234,14 +235,20 @@ export class NodeProcess {
 }
 
 export interface ProcessControl {
-  /** Whether the node's main process ignores SIGSTOP from the agent. True in containers that the harness did not create. */
+  /**
+   * Whether the node can be stopped only with the cgroup freezer. True in containers that the harness did not create. There, the node's main process
+   * is PID 1 and ignores SIGSTOP from the agent.
+   */
   readonly needsFreezer: boolean;
   /**
    * Sends a signal to all of the node's processes, and resolves to how many were signalled. For SIGSTOP and SIGCONT, waits until the signal has taken
    * effect.
    */
   signal(signal: NodeSignal): Promise<number>;
-  /** Switches the power off or on. Powering off takes two steps: `silent` before the node is killed, and `off` afterwards. */
+  /**
+   * Switches the power off or on. Powering off takes two calls. Before the node is killed, `silent` starts dropping all of its packets. After it is
+   * killed, `off` undoes its unsynced writes.
+   */
   power(state: 'silent' | 'off' | 'on'): Promise<unknown>;
   /** Returns the state of the node's main process, and the result of a test connection to its client port. */
   look(): Promise<Sighting>;

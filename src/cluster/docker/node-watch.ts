@@ -5,15 +5,18 @@ import { present } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
 import { patientTimeout } from '../../base/real/patience.ts';
 
-/** The state of a node's process, according to the engine's events. No events are missed, because the watch starts before the container does. */
+/**
+ * The state of a node's process, according to the engine's events. No events are missed, because the subscription to them begins before the container
+ * starts.
+ */
 export class NodeLife {
   starts = 0;
   alive = false;
   /** The most recent exit code. */
   exitCode: number | null = null;
   /**
-   * The signals that something other than the harness has sent to the current process through the engine. Maps each signal number to when it was last
-   * sent, as Unix time in seconds.
+   * Signals sent to the current process from outside the harness, for example with `docker kill`. Maps each signal number to when it was last sent,
+   * as Unix time in seconds.
    */
   readonly signals = new Map<number, number>();
   removed = false;
@@ -35,7 +38,10 @@ export class NodeLife {
     this.alive = true;
   }
 
-  /** Waits until an engine event makes `reached` return true. Rejects with `engine-silent` on timeout, and also rejects if the watch ends. */
+  /**
+   * Waits until `reached` returns true, checking after each engine event. Rejects with `engine-silent` on timeout. Also rejects if the event
+   * subscription is closed or lost.
+   */
   until(reached: (life: NodeLife) => boolean, what: string): Promise<void> {
     return this.#watch.until(() => reached(this), what);
   }
@@ -47,7 +53,7 @@ export interface NodeExit {
   readonly isAskedToEnd: boolean;
   /** The harness's SIGKILL request for the process, or null if there was none. Resolves to whether the signal reached a process. */
   readonly kill: NodeLife['kill'];
-  /** Whether something other than the harness terminated the process through the engine. */
+  /** Whether the process was terminated from outside the harness, for example with `docker kill` or `docker stop`. */
   readonly signalled: boolean;
 }
 
@@ -125,11 +131,12 @@ export async function watchNodes(engines: readonly Docker[], watched: WatchedNod
 }
 
 /**
- * The signals that usually terminate a program: SIGINT, SIGQUIT, SIGKILL and SIGTERM. A program may handle such a signal and choose its own exit
- * code, so any exit shortly afterwards is attributed to the signal. Other signals are blamed only if the exit code is 128 plus the signal number.
+ * The signals that usually terminate a program: SIGINT, SIGQUIT, SIGKILL and SIGTERM. If a node exits soon after an operator sends one of these, the
+ * exit is attributed to that signal whatever the exit code, because a signal handler may choose its own code. An exit is attributed to any other
+ * signal only if the exit code is 128 plus the signal number.
  */
 const endingSignals = [2, 3, 9, 15];
-/** How long after one of the `endingSignals` an exit is still attributed to it, in seconds. */
+/** If a node exits within this many seconds of receiving SIGINT, SIGQUIT, SIGKILL or SIGTERM, the signal counts as the cause. */
 const endS = 30;
 
 interface EngineEvent {

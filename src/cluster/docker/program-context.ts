@@ -68,7 +68,8 @@ function programDockerfile(folder: string, program: string): string {
 function rootOf(paths: Iterable<string>, folder: string): string {
   let root = folder;
   for (const path of paths) while (relative(root, path).startsWith(`..${sep}`)) root = dirname(root);
-  // A `node_modules` folder must not become `/app`, because packages can resolve each other only inside a folder with that name.
+  // If the common ancestor is a `node_modules` folder, use its parent. Renaming the folder to `/app` would break imports between its packages,
+  // because Node.js looks for them in a folder called `node_modules`.
   return basename(root) === 'node_modules' ? dirname(root) : root;
 }
 
@@ -118,14 +119,14 @@ const neverNeeded: ReadonlySet<string> = new Set(['.git', '.cache', '.vite']);
 async function* entriesBelow(folder: string): AsyncGenerator<Dirent> {
   for (const entry of await readdir(folder, { withFileTypes: true })) {
     if (entry.isDirectory() && !neverNeeded.has(entry.name)) yield* entriesBelow(join(folder, entry.name));
-    // Skip a symlinked `node_modules`. Its packages are linked individually instead.
+    // Skip `node_modules` if it is a symlink. Each package that the program needs from it gets its own symlink when the dependencies are resolved.
     else if (entry.isFile() || (entry.isSymbolicLink() && entry.name !== 'node_modules')) yield entry;
   }
 }
 
 /**
- * Returns a predicate for whether `.dockerignore` excludes a path in the package folder. Installed packages are never excluded, because the image
- * build does not install them.
+ * Returns a predicate for whether `.dockerignore` excludes a path in the package folder. `node_modules` is never excluded: the image build does not
+ * run `npm install`, so the packages have to be copied.
  */
 async function ignoredIn(folder: string): Promise<(path: string) => boolean> {
   const text = await readFile(join(folder, '.dockerignore'), 'utf8').catch(() => '');

@@ -68,8 +68,8 @@ interface Wait {
 }
 
 /**
- * Retries `attempt` until it succeeds or times out. The timeout applies even if an attempt hangs, as database drivers sometimes do. The timeout is
- * extended on an overloaded machine, unless the node is listening on the wrong port.
+ * Retries `attempt` until it succeeds or times out. The timeout applies even if an attempt hangs, as database drivers sometimes do. It is extended on
+ * an overloaded machine. There is no extension if the node is listening on the wrong port, because waiting longer would not help.
  */
 async function patiently({ attempt, timeoutMs, throwIfStopped, waiting, ended, failed }: Wait): Promise<void> {
   const deadline = patientDeadline(timeoutMs);
@@ -127,8 +127,8 @@ async function notReady(code: string, what: string, reason: string, pods: readon
 class WrongPort extends Error {}
 
 /**
- * Checks the client port from inside the pod. A check from outside would be misleading, because a forwarded port accepts connections before the node
- * does.
+ * Rejects unless the node accepts connections on its client port. The test connection is made from inside the pod, because a forwarded port on the
+ * host accepts connections even before the node is listening.
  */
 async function takesConnections({ process, link }: Pod, port: number): Promise<void> {
   const { connection } = await process.observe();

@@ -20,10 +20,10 @@ const emptyNetworkMs = 5000;
 const engineMs = 30_000;
 
 /**
- * Removes all of a cluster's containers, volumes and networks, regardless of their state. Rejects with `not-removed` if anything remains.
+ * Removes all of a cluster's containers, volumes and networks, regardless of their state. Rejects with `not-removed` if anything remains, with one
+ * exception.
  *
- * A busy engine may refuse to remove an empty network until the engine is restarted. This case is reported through `say` and does not cause a
- * rejection.
+ * A busy engine may get stuck and refuse to remove an empty network until the engine is restarted. That only produces a warning through `say`.
  */
 export async function removeCluster(
   docker: Docker,
@@ -36,7 +36,8 @@ export async function removeCluster(
   const deadline = patientDeadline(deadlineMs);
   let emptyDeadline: Deadline | null = null;
   let obstacle: unknown;
-  // Retry in a loop, because agents remove themselves on exit, and a network cannot be removed while a container is still leaving it.
+  // Repeat until nothing is left, because removals can fail temporarily. An agent's container may already be removing itself after exiting, and a
+  // network cannot be removed while a container is still leaving it.
   for (;;) {
     const containers = await docker.listContainers({ all: true, filters });
     const networks = containers.length > 0 || !withNetworks ? [] : await docker.listNetworks({ filters });
@@ -78,8 +79,8 @@ export async function removeCluster(
 }
 
 /**
- * Removes a cluster from all of its engines in parallel, so that an unreachable engine does not block the others. The network is removed last, from
- * the first engine, because it must be empty on every engine.
+ * Removes a cluster's containers from all engines in parallel, so that an unreachable engine does not block the others. Then removes the network
+ * through the first engine, which created it. This has to come last, because no container on any engine may still be attached.
  */
 export async function removeFromEngines(
   engines: Engines,

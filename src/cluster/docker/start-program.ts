@@ -10,7 +10,8 @@ process.argv.splice(1, 1);
 const program = process.argv[1] as string;
 const main = new nodeModule.Module(program);
 process.mainModule = main;
-// jiti creates a module object for each file. For the program itself, substitute `main`, which Node.js treats as the main module.
+// Make `require.main === module` true in the program. jiti constructs a `Module` for each file that it loads, so intercept the constructor and return
+// `main` for the program's own file.
 nodeModule.Module = new Proxy(nodeModule.Module, {
   construct: (made, args) => (args[0] === program ? main : Reflect.construct(made, args)),
 });

@@ -22,8 +22,8 @@ interface Inside {
 }
 
 /**
- * Extracts the settings from a `testcontainers` container object. That package's prebuilt modules finalize their settings only in `start`, so this
- * calls `start` and aborts it just before the container would be created. By that point, the image has been pulled.
+ * Extracts the settings from a `testcontainers` container object. Ready-made containers such as `RedisContainer` finalize their settings only in
+ * `start`. So this calls `start`, and aborts it just before the container would be created. As a side effect, the image is pulled.
  */
 export async function settingsOf(container: GenericContainer): Promise<ContainerSettings> {
   const inside = container as unknown as Inside;

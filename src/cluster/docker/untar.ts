@@ -6,8 +6,8 @@ import { writeError } from '../../base/errors.ts';
  * Extracts the regular files from a tar stream. `place` maps each archive path, which may be malicious, to a path on disk, or to null to skip the
  * file. Rejects with a ChaosError if a file cannot be written.
  *
- * `tar-stream` is not used because it drops the last bytes of an incomplete file. The engine's stream ends early if a node truncates a file while it
- * is being copied.
+ * If a node truncates a file while it is being copied, the engine's stream ends in the middle of that file. This function keeps all the bytes
+ * received up to then. The `tar-stream` package is not used because it would drop the last ones.
  */
 export async function untar(archive: AsyncIterable<Buffer>, place: (path: string) => string | null): Promise<void> {
   const chunks = archive[Symbol.asyncIterator]();

@@ -8,7 +8,10 @@ import { connectEngines } from './engine.ts';
 import { removeFromEngines } from './removal.ts';
 import type { GuardedCluster } from './watchdog-link.ts';
 
-/** How long the watchdog keeps looking for more containers, in milliseconds. The engine may still create one after the controller has died. */
+/**
+ * How long the watchdog keeps looking for more containers after its first successful cleanup, in milliseconds. A create request that the controller
+ * sent just before dying may complete late.
+ */
 const lateMs = 3_000;
 const retryMs = 200;
 /** The cleanup timeout, in milliseconds. `raft-chaos clean` can remove the rest later. */
@@ -18,7 +21,8 @@ const giveUpMs = 120_000;
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const) process.on(signal, () => undefined);
 
 const { clusterId, engines: addresses, services } = JSON.parse(process.argv[2] ?? '') as GuardedCluster;
-// Connect to the engines up front, which also loads all the required code. The program's files may be replaced or removed later.
+// Connect to the engines now, which also loads the Docker client library. By the time a cleanup is needed, the harness's files may have been replaced
+// or removed.
 const engines = await connectEngines(addresses);
 // Ignore errors on the output streams, which have no reader once the controller has died.
 for (const output of [process.stdout, process.stderr]) output.on('error', () => undefined);

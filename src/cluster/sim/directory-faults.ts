@@ -25,10 +25,14 @@ type TestedCluster = ConstructorParameters<typeof TestedNode>[1];
 
 const pollMs = 20;
 /**
- * How long to wait for the peers to recognize a restarted node, in milliseconds. This happens on the first connection, unless another fault cuts it.
+ * How long to wait for all peers to record a node's latest restart, in milliseconds. They need that record to detect an older copy of the node's
+ * disk. A peer records the restart when the two first connect, which another fault may prevent.
  */
 const acquaintanceMs = 1000;
-/** How long a node keeps running after its disk is copied, in milliseconds. Any promises it makes in that time are missing from the copy. */
+/**
+ * How long a node keeps running after its disk is copied, in milliseconds. This makes the copy stale: it lacks any votes and log entries that the
+ * node stores in that time.
+ */
 const workMs = 300;
 const requestMs = 2000;
 /** How long to wait for a second cluster to elect its first leader and apply its log, in milliseconds. */
@@ -40,13 +44,19 @@ export function simDirectories(
   { cluster, nodes, makeCopy, client, broken }: DirectoryPorts,
 ): DirectoryFaults & { undoAll(): Promise<void> } {
   const { clock } = cluster;
-  /** The length of each node's output when its data was last replaced. */
+  /**
+   * The length of each node's output when its data was last replaced. Only output after that point is searched for a message that the peers refused
+   * the node.
+   */
   const printedBefore = new Map<string, number>();
   /** For each active fault, the function that undoes it. */
   const active = new Map<string, () => Promise<void>>();
   const nodeOf = (name: string): SimNode => present(nodes.get(name), () => `${name} is a node of this cluster`);
 
-  /** Whether the node has its original data and its peers would reject any replacement. No other fault may be affecting the data at the same time. */
+  /**
+   * Whether the node's data may be replaced now. Two conditions must hold. No node may have a disk fault or replaced data. All peers must have
+   * recorded this node's data directory and latest start, so that they would detect and reject a replacement.
+   */
   const isReplaceable = (name: string): boolean => {
     const all = [...nodes.values()];
     const isSound = all.every(
@@ -79,7 +89,8 @@ export function simDirectories(
     const path = `backup-${fault}`;
     const access = accessTo(cluster, client, (name) => name);
     const original = new TestedNode(through, access, requestMs);
-    // Copy the program's database before taking the backup, as the library's guide instructs.
+    // Copy the rest of the disk, which holds the application's own database, before taking the Raft backup. `docs/raft.md` tells users to follow the
+    // same order.
     const before = nodeOf(through).host.disk.copy();
     const positions = await Promise.all(
       cluster.nodes.map((name) => backups.position(new TestedNode(name, access, requestMs)).catch(() => 0)),
@@ -91,7 +102,7 @@ export function simDirectories(
       return { isDone: false, sentence: `${through} takes no backup: ${asChaosError(error, 'backup').message}` };
     }
     const backup = nodeOf(through).host.disk.copy().get(path);
-    // Another fault may have replaced the disk in the meantime.
+    // The backup is missing if another fault replaced the node's disk while the backup was being taken.
     if (backup === undefined) return { isDone: false, sentence: `${through} lost its backup at once` };
     const content = new Map([...before].filter(([name]) => name !== backups.replaced));
     content.set(path, backup);
@@ -149,7 +160,8 @@ export function simDirectories(
       return at < 0 ? null : `${cluster.nodes[at]} leads term ${statuses[at]?.term} there`;
     };
     let seen: string | null = null;
-    // Start the copies twice, because on the second start their logs may contain different addresses.
+    // Start the copied cluster twice, to test a restart as well. The node addresses stored in the Raft logs may differ between the first start and
+    // the second.
     for (const _ of [1, 2]) {
       for (const copy of copies) copy.end('killed');
       await Promise.all(copies.map((copy) => copy.start().catch(() => undefined)));
@@ -196,7 +208,10 @@ export function simDirectories(
   };
 }
 
-/** Routes requests to the nodes' counterparts in a second cluster. */
+/**
+ * Returns a way to reach nodes by name. Requests for a node go to the host that `placeOf` returns, which may belong to the original cluster or to a
+ * copy.
+ */
 function accessTo(
   { clock, system }: Pick<Cluster, 'clock' | 'system'>,
   client: () => RequestClient,

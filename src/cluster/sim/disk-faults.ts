@@ -24,7 +24,8 @@ export function simDisks(nodeOf: (name: string) => SimNode): DiskFaults & { mend
       const node = nodeOf(name);
       const { flips, host } = node;
       const place = node.damage?.placeIn(host.disk, share) ?? null;
-      // Do not flip bits in replaced data: the original data may have been restored by the time the bit is flipped back.
+      // Skip a node whose disk contents another fault has temporarily replaced. If the original contents returned first, flipping the bit back would
+      // corrupt them.
       if (node.trueContent !== null) return null;
       if (place === null || !host.disk.flipBit(place.path, place.byte, bit)) return null;
       const flipped = { ...place, bit };

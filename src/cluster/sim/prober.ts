@@ -11,8 +11,8 @@ const probeTimeoutMs = 300;
 const headerBytes = 8;
 
 /**
- * Starts a probe server on a node's machine. The server accepts test connections and echoes messages. It uses the node's links, but works even while
- * the node is dead. It must be restarted each time the node's process exits.
+ * Starts a probe server on a node's machine. The server accepts test connections and echoes messages, so that links can be tested even while the node
+ * is dead. A simulated process exit closes every listener on the machine, so call this again after each exit.
  */
 export function answerProbes(node: string, network: Network): void {
   network.listen(

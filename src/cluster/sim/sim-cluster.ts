@@ -45,12 +45,18 @@ import { type Observers, SimNode, type SimulatedProgram } from './sim-node.ts';
 
 const clientHost = 'clients';
 /**
- * The host that sends status requests. It is separate from the client host, so that status requests do not perturb client latencies. Its own
- * latencies depend only on the current time, and change every 5 ms. As a result, earlier status requests cannot affect how long a fault takes.
+ * The simulated host from which the harness sends status requests. It is separate from the clients' host, so that these requests do not change the
+ * random latencies that clients get.
+ *
+ * Its own latencies are derived from the current time, in 5 ms slots, rather than drawn from a random sequence. The time that a fault spends on
+ * status requests therefore does not depend on how many were sent before.
  */
 const observerHost = 'observer';
 const readyPollMs = 50;
-/** Spare addresses for nodes that move. There are only two, so that a node soon ends up with another node's former address. */
+/**
+ * Spare addresses for the fault that moves a node to a new address. The node's old address becomes a spare in turn. There are only two, so that a
+ * node soon ends up with another node's former address.
+ */
 const spareAddresses = ['spare-1', 'spare-2'];
 
 export interface SimOptions extends ClusterOptions {
@@ -322,7 +328,10 @@ export class SimCluster implements Cluster {
     this.#observer = null;
   }
 
-  /** The rare states that the nodes have reached so far. If `traced` is set, states reported by the programs themselves are not included. */
+  /**
+   * The names of the noteworthy states that the nodes have reached so far. A swarm uses them to favour options that lead to rare states. They come
+   * from the protocol observer and, unless tracing is on, from the node programs themselves.
+   */
   reachedStates(): readonly string[] {
     const watched = this.#watch?.reachedStates([...this.#nodes.values()].map(({ host }) => host.disk)) ?? [];
     return [...watched, ...this.#reached];
@@ -366,8 +375,8 @@ export class SimCluster implements Cluster {
   }
 
   /**
-   * Starts these nodes and waits until they are ready. A node is ready once `simulate` resolves. A node that runs a `program` must also pass the
-   * `ready.node` check, as it would in a container.
+   * Starts these nodes and waits until they are ready. A node is ready once the system's `simulate` function has resolved for it. If the node runs an
+   * ordinary Node.js program (`program`), it must also pass the system's `ready.node` check, as it would in a container.
    */
   async #started(names: readonly string[]): Promise<void> {
     await Promise.all(names.map((name) => started(this.#node(name))));

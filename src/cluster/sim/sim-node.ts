@@ -47,8 +47,8 @@ export class SimNode {
   readonly impairments = new Set<string>();
   readonly flips = new Set<FlippedBit>();
   /**
-   * The disk's original content while a fault has replaced it, or null otherwise. While this is set, the process is not observed, because it is not
-   * really part of the cluster.
+   * The disk's original content while a fault has swapped it for an empty disk or an old copy. Null otherwise. A process started on the swapped disk
+   * is not really a cluster member, so it is neither traced nor checked against the protocol rules.
    */
   trueContent: DirectoryContent | null = null;
   #flippedAtStart: readonly FlippedBit[] = [];
@@ -181,15 +181,16 @@ export class SimNode {
   }
 
   /**
-   * Handles the program exiting with an error. The exit counts as a crash unless a disk fault explains it. If that fault has already been healed, the
-   * node is restarted here, because nothing else would restart it.
+   * Handles the program exiting with an error. Reports a crash, unless an injected disk fault caused the error. If such a fault caused it but has
+   * already been healed, restarts the node, because nothing else would.
    */
   endedBy(error: Error): void {
     if (this.state === 'dead') return;
-    // This code means that the program used something the simulator does not support, which is not a bug in the system under test.
+    // `ERR_NOT_SIMULATED` means that the program used something the simulator does not support. That is not a bug in the system under test, so end
+    // the simulation with a usage error.
     if ((error as { readonly code?: unknown }).code === 'ERR_NOT_SIMULATED') this.#observers.refused(error);
-    // An ordinary program (`program`) may exit with any status after SIGTERM. For a system that defines `simulate` instead, an error counts as a
-    // crash even during shutdown.
+    // An ordinary Node.js program may exit with any status after SIGTERM, so that is not a crash. For a node written for the simulator (with
+    // `simulate`), an error is a crash even during shutdown.
     const wasAsked = this.#whenEnded.length > 0 && this.#program.system.program !== undefined;
     const explained = wasAsked || this.#diskExplains(error);
     this.end('exited with 1');

@@ -162,7 +162,10 @@ class Bisection {
     );
   }
 
-  /** Picks the harness program. Every commit is tested with the current harness, unless the harness itself is being bisected. */
+  /**
+   * Picks the raft-chaos executable that tests a commit. This is normally the one that is running now. If the repository being bisected is raft-chaos
+   * itself, it is the commit's own build.
+   */
   #program(): { readonly program?: string } {
     const path = join(this.#tree, 'package.json');
     const own = existsSync(path) ? (JSON.parse(readFileSync(path, 'utf8')) as { name?: string }).name : undefined;

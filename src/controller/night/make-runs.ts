@@ -18,14 +18,14 @@ export interface NightRuns {
 type Backend = PlannedTest['backend'];
 
 /**
- * Docker runs and simulated runs alternate, and each turn lasts for the remaining time divided by this number. Shorter turns would waste time,
- * because each switch leaves part of the machine idle for a few seconds.
+ * A night alternates between periods of Docker runs and periods of simulated runs. Each period lasts for the remaining time divided by this number.
+ * Shorter periods would waste time, because each switch leaves part of the machine idle for a few seconds.
  */
 const stretchesOfRest = 4;
 
 /**
- * Executes runs until time is up, no work remains, or the night is interrupted. Docker clusters run in parallel. Simulations already use every core,
- * so they run on their own. Each backend gets half of the time.
+ * Executes runs until time is up, no work remains, or the night is interrupted. Docker runs and simulations take turns, and each get half of the
+ * time. Several Docker clusters run in parallel. Simulated batches run one at a time, because each already uses every core.
  */
 export async function makeRuns(night: NightRuns): Promise<void> {
   const usedMs = { docker: 0, sim: 0 };
@@ -59,8 +59,8 @@ export async function makeRuns(night: NightRuns): Promise<void> {
 }
 
 /**
- * A batch's expected duration, in milliseconds. It allows extra time for a Docker cluster to start and stop. A simulated batch takes no longer than a
- * Docker one.
+ * A batch's expected duration in milliseconds: one run's time limit, plus time for a Docker cluster to start and stop. The estimate also covers a
+ * batch of simulated runs, which takes no longer than one Docker run.
  */
 export function expectedMs({ timeLimitMs }: PlannedTest): number {
   return timeLimitMs + 15_000;

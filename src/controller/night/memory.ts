@@ -9,12 +9,15 @@ import type { KnownFailure, Night, NightMark, PastNight } from './record.ts';
 import { remembered } from './triage.ts';
 
 /**
- * The file that stores earlier nights' results for trend reporting. It sits next to the night folders. Known failures are stored in a separate file,
- * which can be committed.
+ * The file that stores earlier nights' results for trend reporting. It sits next to the night folders. Known failures are kept in a separate file, so
+ * that they can be checked into version control.
  */
 const historyFile = 'history.jsonl';
 
-/** Checks that the results file and the known-failures file are writable. Called up front, because a night takes several hours. */
+/**
+ * Checks that the results file and the known-failures file are writable. Called before the night starts, so that a problem does not surface only
+ * after hours of runs.
+ */
 export function checkMemory(nightsDirectory: string, ledger: string): void {
   makeDirectories(nightsDirectory, '--nights-dir');
   writing(join(nightsDirectory, historyFile), '--nights-dir', checkOutput);
@@ -43,8 +46,10 @@ export function nameOfTest({ fingerprint, command }: KnownFailure): string {
 }
 
 /**
- * Updates the known failures after a night, and returns those now considered fixed. Valid runs are counted only once the night is complete, to avoid
- * counting them twice.
+ * Updates the list of known failures after a night. A failure that did not recur is credited with its test's valid runs, and counts as fixed once it
+ * has `cleanRunsNeeded` of them. Returns the remaining failures and the fixed ones.
+ *
+ * An unfinished night (`isWhole` is false) earns no credit, because its runs would be counted again when it is resumed.
  */
 export function afterNight(
   known: readonly KnownFailure[],
@@ -54,7 +59,8 @@ export function afterNight(
   const mark: NightMark = { id: tonight.id, startedAt: tonight.startedAt, commit: tonight.commit };
   const fresh = groups.flatMap(({ fingerprint, runs, first, rate }): KnownFailure[] => {
     const before = known.find((failure) => failure.fingerprint === fingerprint);
-    // Keep the earlier rate if only the known failure's own test failed, because that test just repeats a single run.
+    // If the failure recurred only in the test that reruns its known seed, keep the earlier estimate of the failure rate. Repeating a single seed
+    // says nothing about the rate.
     const { test, cleanRunsNeeded } = before !== undefined && rate.test === nameOfTest(before) ? before : rate;
     return runs.slice(0, 1).map(({ command }) => ({
       ...{ fingerprint, command, first, last: mark, cleanRuns: 0, cleanRunsNeeded, test },

@@ -104,7 +104,7 @@ export function readNight(folder: string): StoredNight {
   };
 }
 
-/** Removes interrupted batches that were repeated later. */
+/** Keeps only the latest record of each batch. A batch has several records if it was interrupted and then repeated. */
 export function lastOfEach(batches: readonly BatchRecord[]): readonly BatchRecord[] {
   return [...new Map(batches.map((batch) => [JSON.stringify([batch.test, batch.place]), batch])).values()];
 }

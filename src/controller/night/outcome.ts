@@ -112,7 +112,7 @@ function outcomeOfRun(
     recoveryMs: recoveryMs === null ? [] : [recoveryMs],
     duringFaults: (stats['duringFaults'] ?? {}) as Outcome['duringFaults'],
     wasTooBusy,
-    // An interrupted run with an anomaly does not count as cut short, because its verdict is already certain.
+    // Mark an interrupted run for repetition only if it was valid so far. If it already found an anomaly, finishing it would not change the verdict.
     wasCutShort: document.interrupted === true && valid,
   };
 }

@@ -30,7 +30,9 @@ export interface Shard {
 
 /** The number of simulated runs per batch. They share one process, because starting a process and compiling its code takes several seconds. */
 const simulatedRunsOfBatch = 20;
-/** The number of runs needed to estimate a failure rate, for example to distinguish 50% from 20%. */
+/**
+ * A test that has failed is repeated until it has this many judged runs. That is enough for a rough failure rate, for example to tell 50% from 20%.
+ */
 const runsForRate = 20;
 /** A test is abandoned after this many consecutive runs that could not be judged, for example because the machine was overloaded. */
 const mostDisturbedInRow = 3;
@@ -78,7 +80,7 @@ export class NightPlan {
     const open = this.#order.filter(
       (test) => test.backend === backend && fits(test) && this.#placeOfNext(test) !== null,
     );
-    // Every other batch repeats a test that has a new failure, in order to estimate its failure rate.
+    // If some tests have failed but have too few runs to estimate their failure rate, give every second batch to one of them.
     const failing = open.filter((test) => this.#needsRate(test));
     const candidates = failing.length > 0 && this.#picks++ % 2 === 1 ? failing : open;
     const [test] = candidates.toSorted((a, b) => this.#of(a).begun.size - this.#of(b).begun.size);
@@ -106,7 +108,10 @@ export class NightPlan {
     return test.seed === undefined && invalid > 0 && judged < runsForRate;
   }
 
-  /** Returns the index of the test's next batch on this machine, or null if the test has used up its runs or cannot be run. */
+  /**
+   * Returns the index of the test's next batch on this machine. Returns null if the test has had all its runs, or was abandoned because several
+   * batches in a row could not be judged.
+   */
   #placeOfNext(test: PlannedTest): number | null {
     const { begun, disturbedInRow } = this.#of(test);
     if (disturbedInRow >= mostDisturbedInRow) return null;

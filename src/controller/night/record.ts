@@ -45,7 +45,7 @@ export interface NightTest {
   readonly nemesis: string | null;
   /** The number of nodes. Null if each run chooses it at random. */
   readonly nodes: number | null;
-  /** The planted bug. Null if there is none. */
+  /** The name of the bug that was deliberately enabled with `--bug`. Null if there is none. */
   readonly bug: string | null;
   readonly counts: RunCounts;
   /** For each judged run, the time from the last fault until every node served clients again, in milliseconds. */
@@ -77,11 +77,14 @@ export interface ReportLink {
 
 /** Runs with the same failure. */
 export interface FailureGroup {
-  /** Identifies the failure across nights. Consists of the system, the workload, and the planted bug or anomaly kind. */
+  /**
+   * Identifies the failure across nights. Consists of the system, the workload and the anomaly kind. If a bug was deliberately enabled with `--bug`,
+   * its name replaces the anomaly kind.
+   */
   readonly fingerprint: string;
   readonly system: string;
   readonly workload: string;
-  /** The planted bug. Null if there is none. */
+  /** The name of the bug that was deliberately enabled with `--bug`. Null if there is none. */
   readonly bug: string | null;
   /** The anomaly kind that points most directly at the cause, such as `lost`. */
   readonly kind: string;
@@ -122,7 +125,7 @@ export interface NightMark {
   readonly commit: string | null;
 }
 
-/** A run that was not valid or has a report. */
+/** A run that the night's results list individually, because it was invalid or has a report to link to. Other runs are only counted. */
 export interface NightRun {
   /** The name of the test. */
   readonly test: string;

@@ -24,7 +24,8 @@ export async function runAsProcess(
     detached: true,
     // The `ipc` channel closes when this process dies, which makes the child exit too.
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-    // The child needs no configuration file, because its arguments are complete. Shrinking is disabled to leave time for other runs.
+    // Disable the configuration file, because the arguments already contain every option. Also disable shrinking (the search for a smaller failing
+    // run), to leave time for other runs.
     env: { ...process.env, RAFT_CHAOS_CONFIG: 'none', RAFT_CHAOS_SHRINK: '0' },
     ...(directory === undefined ? {} : { cwd: directory }),
   });

@@ -24,7 +24,7 @@ export interface NightFacts
     Night,
     'id' | 'startedAt' | 'endedAt' | 'commit' | 'versions' | 'machines' | 'command' | 'missingParts'
   > {
-  /** Whether the night or any of its parts was interrupted or killed. */
+  /** Whether the night, or any of its shards on other machines, was interrupted or killed. */
   readonly wasStopped: boolean;
 }
 
@@ -94,12 +94,14 @@ function testOfNight(test: PlannedTest, batches: readonly BatchRecord[]): NightT
   };
 }
 
-/** Anomaly kinds that are symptoms of many different bugs. They identify a failure only if the run has no other anomalies. */
+/**
+ * Anomaly kinds that are symptoms of many different bugs. They are ignored when grouping failed runs by cause, unless a run has no other anomalies.
+ */
 const consequences: ReadonlySet<string> = new Set(['no-progress', 'no-recovery']);
 
 /**
- * Groups failed runs by probable cause. If a run has a planted bug, that bug is the cause. Other runs are grouped if they have the same system and
- * workload and share an anomaly kind, directly or transitively.
+ * Groups failed runs by probable cause. Only runs with the same system and workload can share a group. Runs with a planted bug (`--bug`) are grouped
+ * by that bug. Other runs are grouped if they share an anomaly kind, even indirectly: runs with the kinds {A}, {A, B} and {B} form one group.
  */
 function grouped(failures: readonly NightRun[], planned: readonly PlannedTest[]): readonly (readonly NightRun[])[] {
   const groups: {
@@ -149,8 +151,8 @@ function groupOf(
   const causes = new Set(runs.flatMap(causesIn));
   const kinds = kindsByFrequency(runs, causes);
   const about = `${system} ${workload}: `;
-  // The same failure may produce different anomalies on different nights, so it inherits the fingerprint of an earlier failure that shares a cause
-  // with it.
+  // One bug may show different anomaly kinds on different nights. So build a candidate fingerprint from each kind that may be the cause, and prefer
+  // one that an earlier night has used. This keeps the failure from being reported as new.
   const candidates = (bug === null ? kinds.filter((kind) => causes.has(kind)) : [bug]).map((name) => about + name);
   const known = past.flatMap(({ groups }) => groups).findLast(({ fingerprint }) => candidates.includes(fingerprint));
   const fingerprint = known?.fingerprint ?? candidates[0] ?? about;
@@ -170,7 +172,7 @@ function groupOf(
   };
 }
 
-/** All anomaly kinds in the runs, with causes first, then by descending frequency. */
+/** All anomaly kinds in the runs. The kinds in `causes` come before the others, and more frequent kinds come before rarer ones. */
 function kindsByFrequency(runs: readonly NightRun[], causes: ReadonlySet<string>): readonly string[] {
   const counts = new Map<string, number>();
   for (const { kind } of runs.flatMap(({ anomalies }) => anomalies)) counts.set(kind, (counts.get(kind) ?? 0) + 1);

@@ -9,8 +9,8 @@ import { type ScriptedRun, withChange, withOtherNames } from './smaller.ts';
 import type { Trial, TrialTask } from './trial.ts';
 
 /**
- * A run's point of no return: the time after which the failure is all but inevitable. Nearly all continuations from that point fail, regardless of
- * later delays, elections, operations or faults.
+ * A run's point of no return: the time after which the failure is all but inevitable. It is found by trying continuations, which replay the run up to
+ * a given time and then use new random delays, elections, operations and faults. Nearly all continuations from this point fail.
  */
 export interface NoReturn {
   readonly after: Continuations;
@@ -40,13 +40,20 @@ interface NoReturnRequest {
   readonly threads?: number;
 }
 
-/** The number of continuations to try from each point in the run: four at first, and eight if the first four are inconclusive. */
+/**
+ * How many continuations (reruns that diverge at a given time) the search tries for each candidate time. It starts with four. Unless these already
+ * show that the failure is still avoidable, it goes up to eight.
+ */
 const [fewContinuations, enoughContinuations] = [4, 8];
 /**
- * The maximum number of continuations from the point of no return that may avoid the failure. If more avoid it, the point of no return must be later.
+ * If more than this many reruns that diverge at a given time avoid the failure, the failure counts as still avoidable at that time. The point of no
+ * return must then be later.
  */
 const mostEscapes = 2;
-/** The sample size for the final result. This many continuations are tried from the point of no return, and the same number from just before it. */
+/**
+ * The sample size for the final result. This many reruns diverge from the original run at the point of no return, and the same number diverge just
+ * before it.
+ */
 const allContinuations = 20;
 
 /** A point in the run, and whether each continuation from that point failed. The outcome is null if the continuation could not be run. */
@@ -108,19 +115,23 @@ function counted({ atMs, outcomes }: Moment): Continuations {
   return { fromMs: atMs, count: made.length, failed: made.filter((hasFailed) => hasFailed).length };
 }
 
-/** Extra time given to a continuation so that a failure can surface, in election timeouts. */
+/** How much longer than the original run a diverging rerun lasts, in election timeouts. The extra time lets a delayed failure surface. */
 const moreElectionTimeouts = 5;
-/** The number of operations per second in a continuation. This is enough to detect any client-visible failure. */
+/**
+ * The rate of the new random client load in a rerun, after it diverges from the original run, in operations per second. This is enough to detect any
+ * client-visible failure.
+ */
 const ratePerSecond = 50;
 /** The number of clients per node in a continuation. Several are needed, because a client may block on a node that has no quorum. */
 const clientsPerNode = 5;
 
 /**
- * Creates a run that matches `run` up to `atMs` and then diverges: clients use all nodes, and the remaining faults get new random times and targets.
- * Pass the same `Renewal` to the simulation so that delays and elections change too.
+ * Creates a run that matches `run` up to `atMs` and then diverges. From then on, a new random load is sent to all nodes, and faults that have not
+ * started yet get new random times and targets. Also pass `atMs` and `future` to the simulation as its `renewal`, so that message delays and
+ * elections change too.
  */
 export function continuation(run: ScriptedRun, { atMs, future }: Renewal): ScriptedRun {
-  // A continuation that starts after the time limit cannot diverge, because the load and all faults have already ended.
+  // At or after the time limit, the script has no operations or faults left to change, so return it as it is.
   if (atMs >= run.timeLimitMs) return run;
   const { faults, operations } = run.script;
   const random = seekableRandom(run.seed).fork(`future ${future}`);

@@ -22,7 +22,10 @@ import type { Size, Trial, TrialTask } from './trial.ts';
 
 export interface ShrinkRequest {
   readonly run: ScriptedRun;
-  /** The same run, minus the calls for which the workload returned no operation. It may behave differently from the original. */
+  /**
+   * The same run, without the script entries where a client asked the workload for an operation and got none. Asking can change the workload's state,
+   * so this run may behave differently.
+   */
   readonly withoutEmptyCalls: ScriptedRun;
   /** The time at which the failure became visible, in milliseconds since the start of the run. */
   readonly seenMs: number;
@@ -76,16 +79,19 @@ function isFailing(trial: Trial | null): trial is Failing {
 }
 
 /**
- * Successive cost budgets for one reduction step, in `simulationCost` units. The search moves to the next budget when the current one yields nothing
- * smaller. A step may need several runs with different seeds, because a smaller run can miss the failure by chance.
+ * CPU budgets for one attempt to make the run smaller, in `simulationCost` units. A smaller run can miss the failure by chance, so it is tried with
+ * several seeds, and a larger budget pays for more seeds. The search moves to the next budget when the current one yields nothing smaller.
  */
 const effortsPerStep = [100, 500, 2500];
 /**
- * Cost budgets for each round of the initial search for a smaller run, in `simulationCost` units. The first budget is low so that runs of all sizes
- * are tried early.
+ * CPU budgets for the rounds of the first phase, which looks for a short run that still fails, in `simulationCost` units. Each round tries candidates
+ * from smallest to largest. The first budget is low, so that little time is spent on small candidates before the large ones get their turn.
  */
 const effortsAtFirst = [40, 120, 360, 1080];
-/** The cost below which a run is small enough for the reductions to start, in `simulationCost` units. */
+/**
+ * The first phase of shrinking looks for a short run that still fails. It stops once it finds one whose `simulationCost` is at most this value.
+ * Step-by-step removal then starts from that run.
+ */
 const smallCost = 10;
 /** The cost of simulating ordinary Node.js programs, relative to nodes written for the simulator. */
 const costOfPrograms = 10;
@@ -110,7 +116,10 @@ class Search {
   readonly #adopted: Found[] = [];
   #isHasty = false;
   #tried = 0;
-  /** The cost budget for the next reduction step, in `simulationCost` units. */
+  /**
+   * The CPU budget for the next attempt to make the run smaller, in `simulationCost` units. It determines how many seeds each candidate is tried
+   * with.
+   */
   #effort = 0;
   /** Runs that did not reproduce the failure, keyed by hash and seed. They are not retried. */
   readonly #notFailing = new Set<string>();
@@ -149,9 +158,11 @@ class Search {
   ];
 
   /**
-   * Applies a reduction and confirms the result. To save time, trials may use a short recovery timeout, in which case the smaller run is repeated
-   * with the full timeout. If the cluster recovers after all, the search backtracks to the last confirmed run and redoes the reduction with the full
-   * timeout.
+   * Calls `reduce` to make the failing run smaller, then confirms that the result really fails.
+   *
+   * When the failure is that the cluster never recovers, candidates are tried with a short recovery timeout to save time. A slow recovery can then
+   * look like a failure, so the result is rerun with the full timeout. If it recovers after all, the search goes back to the smallest candidate that
+   * does fail. It then calls `reduce` again, and uses the full timeout from then on.
    */
   async #reduceAndConfirm(reduce: () => Promise<void>): Promise<void> {
     const before = this.#found;
@@ -172,9 +183,11 @@ class Search {
   }
 
   /**
-   * Finds a starting point for the reductions. First tries the whole run with simpler endings. Next tries just the last few seconds with fewer
-   * operations, because such runs are cheap enough to repeat many times. If the failure does not reproduce, alternates between small and large runs,
-   * using more seeds in each round.
+   * Finds a cheap failing run from which to start shrinking.
+   * 1. Tries the whole run, with its ending shortened if possible, for example by skipping recovery or the final reads.
+   * 2. Tries only the last few seconds with a fraction of the operations, because such runs are cheap enough to repeat many times. Moves on to longer
+   *    runs and larger fractions.
+   * 3. If step 1 did not reproduce the failure, repeats step 2 with more seeds in each round.
    */
   async #begin(): Promise<void> {
     const { run, withoutEmptyCalls, seenMs } = this.#request;
@@ -185,8 +198,8 @@ class Search {
     const cutOff = isSeenEarly ? endingWith({ kind: 'cut-off' }) : [];
     const ended = cutOff.map((each) => runUpTo(each, seenMs));
     const healed = [...endingWith({ kind: 'recovery' }), ...endingWith({ kind: 'reads', only: null }), ...runs];
-    // Try every ending, because an anomaly's kind may depend on later operations. For example, a write counts as lost only if no later read returns
-    // it.
+    // Try the shortest ending first, then those that include recovery or the final reads. Some anomalies appear only with a longer ending. For
+    // example, a write counts as lost only if no later read returns it.
     const isSame = (await this.#adopt(ended, 0)) || (await this.#adopt(cutOff, 0)) || (await this.#adopt(healed, 0));
     const whole = isSame ? this.#smaller((found) => [found]) : isSeenEarly ? ended : healed;
     const mostCost = (): number =>
@@ -195,7 +208,8 @@ class Search {
       for (const share of [1 / 64, 1 / 16, 1 / 4, 1]) {
         for (const durationMs of [2000, 6000, Number.POSITIVE_INFINITY]) {
           const tries = whole.map((each) => thinned(lastOf(each, durationMs), share));
-          // Leave fault-free runs for later, because almost every failure requires a fault.
+          // Skip candidates that cost more than a quarter of the best run so far. Also skip those that have lost all their faults, because almost
+          // every failure requires a fault. Removing faults is tried later.
           const affordable = tries.filter(
             (each) => simulationCost(each) <= mostCost() && (hasFaults(each) || !hasFaults(run)),
           );
@@ -235,8 +249,8 @@ class Search {
   }
 
   /**
-   * Switches to simpler settings as long as the run still fails: the default application, short messages, default limits and no snapshots. Also tries
-   * more frequent snapshots, because infrequent ones take many operations to trigger.
+   * Switches to simpler settings as long as the run still fails: the default application, short messages, default limits and no snapshots. If the
+   * failure needs snapshots, tries taking them more often, so that fewer operations are needed to trigger one.
    */
   async #simplifySettings(): Promise<void> {
     const plain = { application: 'memory', paddingBytes: 0, limits: {} } as const;
@@ -335,7 +349,10 @@ class Search {
     return this.#found === null ? [] : of(this.#found.run);
   }
 
-  /** Adopts the first of `runs` that reproduces the failure. Resolves to false if none does. */
+  /**
+   * Tries each of `runs` with as many seeds as the `effort` budget allows. The first that reproduces the failure becomes the smallest run found so
+   * far. Resolves to false if none does.
+   */
   async #adopt(runs: readonly ScriptedRun[], effort = this.#effort, round = 0): Promise<boolean> {
     const unit = this.#request.hasPrograms ? costOfPrograms : 1;
     const cost = unit * runs.reduce((sum, run) => sum + simulationCost(run), 0);

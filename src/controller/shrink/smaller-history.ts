@@ -15,8 +15,9 @@ export interface SmallerHistory {
 type Judge = (history: readonly Operation[]) => Results;
 
 /**
- * Shrinks a recorded history by removing operations. A removal is accepted only if it introduces no new anomaly and preserves the first anomaly,
- * including its reason and operations. Returns null if the history has no anomalies. Stops early once `isOver` returns true.
+ * Shrinks a recorded history by removing client operations, while preserving one of its anomalies. A removal is accepted only if that anomaly is
+ * still reported, with the same explanation and the same operations, and no new anomaly appears. Returns null if the history has no anomalies. Stops
+ * early once `isOver` returns true.
  *
  * Yields to the event loop between trials, so a signal can interrupt the process.
  */
@@ -26,7 +27,8 @@ export async function smallerHistory(
   isOver: () => boolean,
 ): Promise<SmallerHistory | null> {
   const results = judge(history);
-  // Prefer a client-visible anomaly. A Raft rule violation would remain even with every client operation removed.
+  // Choose the anomaly to preserve, preferring one that clients can see. A Raft rule violation is a poor choice, because it would remain even with
+  // every client operation removed.
   const failure = results.anomalies.find(({ kind }) => !isProtocolRule(kind)) ?? results.anomalies[0];
   if (failure === undefined) return null;
   const pairs = clientPairs(history).map(({ invocation, completion }) => [invocation.index, completion?.index ?? -1]);

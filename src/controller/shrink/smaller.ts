@@ -25,7 +25,10 @@ export function withChange(run: ScriptedRun, change: Partial<Script>): ScriptedR
   return scripted(run, { ...run.script, ...change });
 }
 
-/** Truncates a run at the point where its failure becomes visible. Applies only to runs with the `cut-off` ending. */
+/**
+ * Truncates a run just after `seenMs`, the time at which its failure became visible. A run whose script ends with recovery or final reads is returned
+ * unchanged.
+ */
 export function runUpTo(run: ScriptedRun, seenMs: number): ScriptedRun {
   const { faults, operations, ending } = run.script;
   if (ending.kind !== 'cut-off') return run;
@@ -87,7 +90,7 @@ export function withNodes(run: ScriptedRun, kept: readonly string[]): ScriptedRu
   return { ...withChange(run, { faults, operations }), nodes };
 }
 
-/** Whether a fault still affects a node, a link or the cluster membership. */
+/** Whether a fault still does anything after nodes have been removed from the run. It must still hit a node, cut a link or change the membership. */
 function hasEffect({ nodes: hit, shape, groups, stages }: Target, nodes: readonly string[]): boolean {
   if (Array.isArray(groups)) return cutLinks(shape as PartitionShape, groups).length > 0;
   if (Array.isArray(stages))

@@ -16,8 +16,8 @@ export interface TrialTask {
   readonly failure: string;
   readonly modules: UserModules;
   /**
-   * Whether to count the run as failed if its cluster does not recover within a short timeout. If false, such a run is repeated with the full
-   * timeout, which is CPU-intensive.
+   * Whether to accept a `no-recovery` failure without confirming it. To save CPU time, a run that looks for this failure first gets a short recovery
+   * timeout. If this is false and the cluster does not recover, the run is repeated with the full timeout.
    */
   readonly isHasty?: boolean;
   readonly renewal?: Renewal;
@@ -25,8 +25,8 @@ export interface TrialTask {
 
 export interface Trial {
   /**
-   * The time at which the failure became visible, in milliseconds since the start of the run. Null if the run did not fail or its main failure was a
-   * different one.
+   * The time at which the wanted failure became visible, in milliseconds since the start of the run. Null unless that failure is the run's first
+   * reported anomaly.
    */
   readonly seenMs: number | null;
   /** Whether the failure occurred, even if alongside other failures. */
@@ -34,7 +34,7 @@ export interface Trial {
   readonly size: Size;
 }
 
-/** The size of a run, measured by how much a person reading it has to keep track of. */
+/** The size of a run, as counts of the things that a person debugging it has to keep track of. */
 export interface Size {
   readonly faults: number;
   /** The number of client operations, including the final reads. During recovery, all attempts on the same node count as one operation. */
@@ -45,7 +45,10 @@ export interface Size {
   readonly seconds: number;
 }
 
-/** The short recovery timeout, in milliseconds. Nearly all clusters that recover do so within this time. */
+/**
+ * A shortened recovery timeout that saves CPU time when trying to reproduce a `no-recovery` failure, in milliseconds. Nearly all clusters that
+ * recover do so within this time.
+ */
 const soonMs = 5000;
 
 let loading: Promise<SystemDefinition | undefined> | null = null;
@@ -87,8 +90,8 @@ export function failureName({ kind, details }: Anomaly): string {
 }
 
 /**
- * The time at which the failure became visible, in milliseconds since the start of the run. Null if the run did not fail or its main failure was a
- * different one.
+ * Returns the time at which `failure` became visible, in milliseconds since the start of the run. This is when the last of the operations that prove
+ * it completed. Returns null unless `failure` is the run's first reported anomaly.
  */
 export function seenMs(failure: string, results: Results, history: readonly Operation[]): number | null {
   const found = failureOf(results);
@@ -126,7 +129,10 @@ export function sizeOf(
 interface FailedScript {
   /** The run with all its faults and operations. */
   readonly run: ScriptedRun;
-  /** The same run, minus the calls for which the workload returned no operation. It may behave differently from the original. */
+  /**
+   * The same run, without the script entries where a client asked the workload for an operation and got none. Asking can change the workload's state,
+   * so this run may behave differently.
+   */
   readonly withoutEmptyCalls: ScriptedRun;
   /** The failure's name, as returned by `failureName`. */
   readonly failure: string;

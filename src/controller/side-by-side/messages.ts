@@ -12,8 +12,8 @@ export interface CheckThreadData {
   /** The channel on which the thread receives histories and returns verdicts. */
   readonly port: MessagePort;
   /**
-   * Counters shared by all threads, laid out according to `places`. The main thread waits on the `done` counter. Each thread also has its own
-   * heartbeat counter.
+   * Int32 counters shared by all threads, at the indexes given by `places`. One counts finished tasks, and the main thread waits for it to change.
+   * Each worker thread also has a heartbeat counter, which it increments to show that it is alive.
    */
   readonly shared: SharedArrayBuffer;
   /** The index of this thread's heartbeat counter. */
@@ -23,7 +23,7 @@ export interface CheckThreadData {
 /** Asks a thread to judge one key's history. The reply carries the same `number`. */
 export interface CheckTask {
   readonly number: number;
-  /** The budget for the search for a valid order, in units of a few hundred search steps. */
+  /** The work limit for the linearizability search. The search polls its budget every few hundred steps, and gives up after this many polls. */
   readonly looks: number;
   readonly history: readonly Operation[];
 }

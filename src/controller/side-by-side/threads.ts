@@ -14,8 +14,8 @@ const lookMs = 100;
 /** How long a thread may go without a heartbeat before it is considered dead, in milliseconds. */
 const silenceMs = 20_000;
 /**
- * The heartbeat timeout, in milliseconds, that replaces `silenceMs` once the search has reached its time limit. It is shorter because a silent thread
- * may be in the middle of a long step that does not check the time limit.
+ * How long a thread may go without a heartbeat once the time limit has expired, in milliseconds. A thread in the middle of a long step sends no
+ * heartbeats and does not notice the time limit. This short timeout ends such a thread soon after the limit.
  */
 const silenceAfterDeadlineMs = 1000;
 

@@ -23,9 +23,11 @@ import { ownBug, ownSystem } from '../own-system.ts';
 import type { Mix } from './steering.ts';
 
 /**
- * Chooses the options for one run in a swarm. Unspecified options are randomized, so each run gets a different mix of faults, sizes, rates and
- * timeouts (swarm testing; Groce et al., 2012). Each option is drawn from its own random stream, so specifying one does not affect the others. `mix`
- * holds the seeds for these streams, which default to the run's seed.
+ * Chooses the options for one run in a swarm. Options that the user did not specify are randomized, so each run gets a different mix of faults,
+ * sizes, rates and timeouts (swarm testing; Groce et al., 2012). Each option is drawn from its own random stream, so specifying one does not affect
+ * the others.
+ *
+ * By default, the options are derived from the run's `seed`. Pass an earlier run's `mix` to reuse its options with a new seed.
  */
 export function drawOptions(asked: GivenOptions, seed: number, mix: Mix = { faults: seed, others: seed }): RunOptions {
   const random = seededRandom(mix.others).fork('swarm');
@@ -79,14 +81,18 @@ export function drawOptions(asked: GivenOptions, seed: number, mix: Mix = { faul
 }
 
 /**
- * Whether a workload's messages are judged solely by their order. Such a workload can run many clients per node, so an isolated leader accumulates
- * many uncommitted entries. Other workloads' checkers could take too long with that many concurrent operations.
+ * Whether a workload's checker only compares the order of delivered messages. That check is cheap, so such a workload may get many clients per node,
+ * which makes an isolated leader accumulate many uncommitted entries. Other workloads' checkers could take too long with that many concurrent
+ * operations.
  */
 function ordersMessages(workload: string): boolean {
   return workload === broadcast.name || workload === sessions.name;
 }
 
-/** In half of the runs, adds the faults known to expose the planted bug, because random faults rarely trigger some bugs. */
+/**
+ * If the user enabled a planted bug with `--bug` but chose no nemeses, half of the runs get the faults known to expose that bug. Random faults would
+ * rarely trigger some of these bugs.
+ */
 function withFaultsOfBug(given: GivenOptions, random: Random): GivenOptions {
   if (given.bug == null || given.nemeses !== undefined || random.integer(1, 2) === 1) return given;
   const { nemeses, nodeOptions } = ownBug(given.bug);
@@ -150,18 +156,20 @@ const readLatenciesUs = [
 ] as const;
 
 /**
- * Chooses the simulated network's latency range, in microseconds. The Raft paper (section 5.6) requires message delivery to be much faster than the
- * election timeout, so the maximum latency is at most a tenth of that timeout. Other systems' timeouts are unknown, but most are longer than the
- * default assumed here.
+ * Chooses the simulated network's latency range, in microseconds. The maximum latency is at most a tenth of the shortest election timeout, because
+ * Raft requires message delivery to be much faster than that timeout (Raft paper, section 5.6). For a user's system the timeout is unknown, so 300 ms
+ * is assumed. Most real timeouts are longer.
  */
 function drawLinkLatencyUs(random: Random, shortestElectionMs = 300) {
   return random.pick(linkLatenciesUs.filter(([, longestUs]) => 10 * longestUs <= shortestElectionMs * 1000));
 }
 
 /**
- * Whether a swarm may use this nemesis against a system. The system must support the nemesis's faults and promise to survive them. A system with no
- * `survives` list is expected to survive every kind of fault. The exception is disk faults, which require an observer for damaged data, because many
- * programs store nothing on disk.
+ * Whether a swarm may use this nemesis against a system. The system must have the functions that the nemesis needs. If the system has a `survives`
+ * list, the nemesis must be on it.
+ *
+ * Without such a list, every nemesis is allowed except `disk`. That one also requires the system to define `observer.damage`, because many programs
+ * store nothing on disk.
  */
 function suits(kind: NemesisKind, system: SystemDefinition): boolean {
   if (kind.takes !== undefined && system.administration?.[kind.takes] === undefined) return false;
@@ -171,7 +179,8 @@ function suits(kind: NemesisKind, system: SystemDefinition): boolean {
 }
 
 /**
- * The nemesis options under which the system promises to survive, such as `target=one`. Undefined if the system lists no options for this nemesis.
+ * Returns the options that the system's `survives` list fixes for this nemesis. For example, `kill:target=one` gives `{ target: 'one' }`. Undefined
+ * if the list gives no options for it.
  */
 function promised({ name }: NemesisKind, { survives = [] }: SystemDefinition) {
   const spec = survives.find((each) => each.startsWith(`${name}:`));
@@ -190,9 +199,12 @@ interface DrawnFaults {
 /**
  * Chooses a run's nemeses and their options.
  *
- * If `isAlone` is set, the run gets a single nemesis, whose faults often last long enough that the system must make progress while they are active.
- * Otherwise, each kind of nemesis is included at random. If the system allows it, a third of these mixed runs instead target every new leader.
- * Another quarter trigger faults when a node takes a particular step, such as a snapshot.
+ * If `isAlone` is set, the run gets a single nemesis. Its faults are often long enough to test that the system makes progress during a fault.
+ *
+ * Otherwise, the run gets one of these, as far as the system supports them:
+ * - In a third of the runs, a nemesis that attacks every newly elected leader.
+ * - In a quarter of the runs, a nemesis that strikes when a node takes a particular step, such as a snapshot.
+ * - In the remaining runs, a random subset of all nemeses.
  */
 function drawNemeses(
   random: Random,
@@ -206,7 +218,8 @@ function drawNemeses(
     const drawn = kind.draw?.(random.fork(kind.name), nodeCount);
     return drawn === undefined ? [] : [{ kind, options: promised(kind, system) ?? drawn }];
   });
-  // The directory nemesis is chosen less often, because the extra clusters it needs are CPU-intensive.
+  // Include each nemesis with probability 1/3. The directory nemesis gets only 1/6, because it starts extra clusters from copies of the nodes' data,
+  // which is CPU-intensive.
   const chosen = feasible.filter(({ kind }) => !isAlone && random.integer(1, kind === directory ? 6 : 3) === 1);
   if (chosen.length === 0 && feasible.length > 0) chosen.push(random.pick(feasible));
   const specs = chosen.map(({ kind, options }) => {
@@ -216,7 +229,8 @@ function drawNemeses(
     const forMs = (everyMs * random.pick([30, 60, 80])) / 100;
     return specOf(kind.name, { ...options, every: everyMs / 1000, for: forMs / 1000 });
   });
-  // Whether faults may deliberately target the leader. The system must report its leader in its status and promise to survive every kind of fault.
+  // Whether faults may deliberately target the leader. This needs at least three nodes and a `status` function to find the leader. The system must
+  // also have no `survives` list, which would restrict the faults.
   const canAim = system.status !== undefined && system.survives === undefined && nodeCount > 2;
   const moment = random.integer(1, 12);
   if (isAlone || !canAim || moment > 7) return specs;
@@ -225,15 +239,16 @@ function drawNemeses(
   const ofLeaders = nemesisKinds.filter(({ atLeader }) => atLeader !== undefined);
   const { name, atLeader } = random.integer(1, 2) === 1 ? partition : random.pick(ofLeaders);
   const spec = specOf(name, { ...atLeader, every: 'election' });
-  // Combine the leader-targeting nemesis with at most one other. With more, a leader's term would often end before the leader had done anything. Late
-  // messages are the most likely choice, because they are the only way for the next leader to learn of an earlier leader's requests.
+  // Combine the leader-targeting nemesis with at most one other. With more, leaders would often be deposed before doing anything. The most likely
+  // second nemesis delays or reorders messages, because only then can an old leader's requests arrive after the next leader has taken over.
   const late = specOf(network.name, { fault: random.pick(['reorder', 'delay']), every: 1.2, for: 0.9 });
   return [[spec], [spec, random.pick(specs)], [spec, late]][random.integer(0, 2)] ?? [spec];
 }
 
 /**
- * Chooses a nemesis whose faults are triggered when a node takes a particular step, such as a snapshot. If client load does not cause that step, a
- * second nemesis provokes it. Half the time, candidacies are provoked by a leadership transfer, so the old leader is still running.
+ * Chooses a nemesis whose faults are triggered when a node takes a particular step, such as a snapshot. Some steps, such as a membership change or a
+ * restart, do not happen under client load alone, so a second nemesis is added to cause them. If the step is becoming a candidate, half of the runs
+ * add leadership transfers, which start an election while the old leader is still running.
  */
 function drawStepNemeses(random: Random, specs: readonly string[]): readonly string[] {
   const kind = random.pick([kill, power, pause, partition]);

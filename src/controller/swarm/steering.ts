@@ -9,18 +9,20 @@ export interface Mix {
 }
 
 /**
- * Pairs of states are counted only for runs that reach at most this many states. In a Node.js program, every executed code block counts as a state,
- * so a run reaches hundreds of states and would produce too many pairs.
+ * The swarm looks for rare pairs of states as well as rare single states, but records pairs only for runs that reach at most this many states. In a
+ * Node.js program, every executed code block counts as a state, so a run reaches hundreds of states and would produce too many pairs.
  */
 const mostPaired = 40;
 
 /**
- * Chooses the options for each run in a swarm. Half of the runs reuse the options of an earlier run that reached a rare state. This makes them more
- * likely to reach that state again, which matters because reaching it once is often not enough to trigger a bug. Half of those runs reuse only the
- * fault options and draw a new load and new timeouts.
+ * Steers a swarm toward rare states by choosing each run's options. Reaching a rare state once is often not enough to trigger a bug, so options that
+ * reached one are reused:
+ * - Half of the runs get new random options.
+ * - A quarter reuse all options of an earlier run that reached a rare state.
+ * - A quarter reuse only such a run's node count and faults, with a new load and new timeouts.
  */
 export class Steering {
-  /** Maps each state and each pair of states to the option seeds of the runs that reached it. */
+  /** For each state, and each pair of states, lists the runs that reached it. A run is represented by the seeds from which its options were drawn. */
   readonly #reaching = new Map<string, Mix[]>();
 
   /** Chooses the seeds for a run's options: either the run's own seed, or the seeds of an earlier run that reached a rare state. */

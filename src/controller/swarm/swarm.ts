@@ -62,7 +62,10 @@ export async function swarm(request: SwarmRequest): Promise<void> {
     request.ended(run);
     return run;
   };
-  /** Executes a wave of 50 runs. Their options depend only on earlier waves, not on the number of threads. */
+  /**
+   * Executes the next wave of up to 50 runs. All their options are chosen up front, from the results of earlier waves. This keeps the options
+   * independent of the number of threads and of the order in which runs finish.
+   */
   const wave = async (from: number): Promise<void> => {
     const drawn = Array.from({ length: Math.min(waveLength, count - from) }, (_, more): Drawn => {
       const seed = (firstSeed + from + more) % 2 ** 32;
@@ -92,8 +95,8 @@ export async function swarm(request: SwarmRequest): Promise<void> {
 }
 
 /**
- * A run's rank within its wave. Lower ranks run first. Cheap runs rank lowest, because they find nearly as many bugs in less CPU time. Single-node
- * runs go last, because a single node has few ways to fail.
+ * The sort key that orders the runs in a wave, lowest first. Cheap runs go first, because they find nearly as many bugs as expensive ones in less CPU
+ * time. Single-node runs go last, because a single node has few ways to fail.
  */
 function rankOf(options: RunOptions): number {
   return options.nodes.length === 1 ? Number.POSITIVE_INFINITY : simulationCost(options);
@@ -112,7 +115,7 @@ async function makeTwice(
   if (run.valid === null || interrupt.requested) return run;
   const again = await make(false);
   if (interrupt.forced) return run;
-  // The second run has no verdict if its thread died or timed out. That does not mean the histories differ.
+  // The second run has no verdict if its thread died or timed out. Report that failure rather than a difference between the histories.
   if (again.valid === null) return again;
   if (again.historySha256 !== run.historySha256) {
     const difference = firstDifference(await make(true), await make(true));
@@ -123,8 +126,8 @@ async function makeTwice(
 }
 
 /**
- * Describes the first difference between the histories from two executions of the same run. The caller has to repeat the run twice more for this,
- * because the first two executions did not keep their histories.
+ * Describes the first difference between the histories from two executions of the same run. The executions that revealed the nondeterminism kept only
+ * their hashes, so the arguments come from two further executions, which may happen to agree.
  */
 function firstDifference({ operations: some = [] }: SwarmRun, { operations: others = [] }: SwarmRun): string {
   const [one, other] = [some, others].map((operations) => operations.map((operation) => JSON.stringify(operation)));

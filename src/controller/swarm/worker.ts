@@ -23,7 +23,7 @@ export interface SwarmRun {
   readonly anomalies: readonly { readonly kind: string; readonly sentence: string }[];
   /** The hash of the run's history. Empty if the harness failed. */
   readonly historySha256: string;
-  /** The number of faults during which the system was required to make progress. */
+  /** The number of faults that left a healthy majority for long enough that the checker required the system to make progress. */
   readonly fairWindows: number;
   readonly virtualNs: number;
   readonly eventCount: number;

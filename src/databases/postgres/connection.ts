@@ -56,7 +56,10 @@ export class PostgresConnection {
     });
   }
 
-  /** Sends bytes once the process has finished any blocking work, such as disk writes. */
+  /**
+   * Sends bytes to the client. If `isLate` is set, the write goes through a timer, so that it happens only after the simulated time that the server
+   * spent on blocking work, such as disk writes.
+   */
   send(bytes: Uint8Array, isLate: boolean): void {
     const write = (): void => {
       if (!this.#isClosed) this.#socket.write(bytes);
@@ -113,7 +116,8 @@ export class PostgresConnection {
     this.#request.push(given);
     if (!lastLetters.includes(letter)) return;
     if (letter === 'Q' && copiesFromClient(textsIn(given, 1)[0] ?? '')) {
-      // The client waits for this response before sending its data. The server then receives the query and the data together.
+      // For `COPY ... FROM STDIN`, the client sends its data only after receiving `CopyInResponse`. Send that response from here, and hold back the
+      // query until the data has arrived. The server then receives both together.
       this.#socket.write(message('G', Buffer.from([0, 0, 0])));
       return;
     }
@@ -131,7 +135,7 @@ export function welcome(session: number, parameters: readonly (readonly [name: s
   ]);
 }
 
-/** The backend process ID that a real server would assign to a session. `pg_backend_pid` returns the same value. */
+/** The made-up backend process ID for a session. It is sent to the client at startup, and `pg_backend_pid` returns the same value. */
 export function processOf(session: number): number {
   return 1000 + session;
 }

@@ -45,7 +45,7 @@ export async function keepEmptyServer(): Promise<void> {
 function filled(files: DataFiles, { database, user, sql }: FirstContent, engine: PostgresEngine): DataFiles {
   const first = [
     ...(database === 'postgres' ? [] : [`create database "${database.replaceAll('"', '""')}" template postgres`]),
-    // The server always runs as this user, so `alter role` cannot rename it.
+    // Rename the superuser directly in the catalog. `alter role` cannot rename the current user, and this server always runs as the superuser.
     ...(user === 'postgres' ? [] : [`update pg_authid set rolname = '${user.replaceAll("'", "''")}' where oid = 10`]),
   ];
   const made = first.length === 0 ? files : changed(files, 'postgres', first, engine);
@@ -91,7 +91,8 @@ async function emptyServer(engine: PostgresEngine): Promise<DataFiles> {
   const made = changed(await initialized(), 'postgres', [sessionFunctions, ...unusedDatabase], engine);
   const params = { [constants.BROTLI_PARAM_QUALITY]: 5, [constants.BROTLI_PARAM_LGWIN]: 24 };
   const compressed = await promisify(brotliCompress)(serialize(made), { params });
-  // Other threads may be writing the same file. If this directory is not writable, each process rebuilds the files.
+  // Write to a temporary file and rename it, because other threads may be writing the same cache file. A failed write is ignored: if this directory
+  // is not writable, each process rebuilds the files.
   const written = `${kept}.${process.pid}-${performance.now()}`;
   await writeFile(written, compressed).then(
     () => rename(written, kept),

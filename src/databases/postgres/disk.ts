@@ -19,8 +19,10 @@ interface Attributes {
 }
 
 /**
- * Mounts the simulated machine's directory `path` at the same path in the PostgreSQL WebAssembly module's file system. `failed` is called with every
- * error except ENOENT, since PostgreSQL reports only the error number. Returns a function that unmounts the directory.
+ * Mounts the simulated machine's directory `path` at the same path in the PostgreSQL WebAssembly module's file system. Returns a function that
+ * unmounts it.
+ *
+ * PostgreSQL sees only an error number when a file operation fails, so the original error is also passed to `failed`, unless it is ENOENT.
  */
 export function mountFiles(FS: ModuleFiles, files: FileSystem, path: string, failed: (error: Error) => void) {
   const call = <Name extends keyof FileCalls>(name: Name, ...given: Parameters<FileCalls[Name]>) => {
@@ -117,13 +119,17 @@ function howOf(flags: number): OpenHow {
   const access = flags & 3;
   return {
     ...{ reads: access !== 1, writes: access !== 0, mode: fileMode },
-    // Emscripten handles file creation and truncation itself, and seeks to the end before appending.
+    // These flags are always off, because Emscripten implements them itself. It creates and truncates files with separate calls, and seeks to the end
+    // before appending.
     ...{ creates: false, mustBeNew: false, empties: false, appends: false },
     syncs: (flags & syncsFlag) !== 0,
   };
 }
 
-/** A file's attributes in the form Emscripten expects. PostgreSQL rejects a directory that other users can read. */
+/**
+ * Returns a file's attributes in the form Emscripten expects. Permissions are always owner-only, because PostgreSQL refuses a data directory that
+ * other users can read.
+ */
 function attributesOf({ isDirectory, inode, bytes, readMs, writtenMs, changedMs }: FileStatus) {
   return {
     ...{ dev: 1, ino: inode, nlink: 1, uid: 0, gid: 0, rdev: 0, blksize: 4096, blocks: Math.ceil(bytes / 512) },

@@ -18,7 +18,10 @@ const firstLibraries = ['plpgsql', 'dict_snowball'].map((name) => `/pglite/lib/p
 /** The extensions created so far by servers on this thread. */
 const usedExtensions = new Set<string>();
 
-/** The exit status that PostgreSQL uses to signal an error for its main loop to handle. */
+/**
+ * The exit status that PGlite's build of PostgreSQL uses in place of a `longjmp` after an SQL error. The server has not really exited, and the caller
+ * must run the main loop's error handler.
+ */
 const jumpStatus = 100;
 /** The value that `main` returns when the server is ready for requests. */
 const readyStatus = 99;
@@ -27,7 +30,7 @@ const readyStatus = 99;
 const ownSettings = {
   ...{ max_worker_processes: '0', max_parallel_workers: '0', max_parallel_workers_per_gather: '0' },
   ...{ max_parallel_maintenance_workers: '0', io_method: 'sync', exit_on_error: 'off', log_checkpoints: 'off' },
-  // Memory is restored before each start, so keep it small.
+  // Keep the buffer pool small, because every server start resets all of the WebAssembly memory in use.
   shared_buffers: '4MB',
 };
 
@@ -55,8 +58,8 @@ export class ServerEnded extends Error {
 }
 
 /**
- * PGlite's WebAssembly build of PostgreSQL. It supports a single session and can be restarted any number of times. Each start restores memory to its
- * state before `main`, then runs PostgreSQL's normal startup on the data files, including crash recovery.
+ * PGlite's WebAssembly build of PostgreSQL. It supports a single session and can be restarted any number of times. Each start resets the WebAssembly
+ * memory to a snapshot taken before PostgreSQL first ran. It then runs PostgreSQL's normal startup on the data files, including crash recovery.
  */
 export class PostgresEngine {
   readonly #module: PostgresModule;
@@ -115,8 +118,8 @@ export class PostgresEngine {
   }
 
   /**
-   * Whether the engine can be restarted. This is false once a run has loaded a library, because the library would be missing from the next run's
-   * restored memory.
+   * Whether the engine can be restarted. This is false once the server has loaded a shared library that was not preloaded. A restart resets memory to
+   * a snapshot that does not contain that library.
    */
   get isReusable(): boolean {
     return !this.#place.hasNewLibraries;
@@ -140,7 +143,7 @@ export class PostgresEngine {
     ]);
     this.#guarded(() => {
       module._pgl_setPGliteActive(1);
-      // `-O` allows system tables to be modified, which the advisory lock functions require.
+      // `-O` allows system tables to be modified. This is needed to replace PostgreSQL's advisory lock functions with our own.
       const status = module.callMain(['--single', '-O', '-j', ...words, '-D', dataPath, database]);
       if (status !== readyStatus) throw new ServerEnded(`the server ended with status ${status}`);
       module._pgl_startPGlite();
@@ -183,7 +186,10 @@ export class PostgresEngine {
     return Buffer.concat(this.#replies.splice(0));
   }
 
-  /** Tells the advisory lock functions which session the next request belongs to. */
+  /**
+   * Sets the ID of the client session that the next request belongs to. All clients share one PostgreSQL session, so our SQL replacements for the
+   * advisory lock functions need this ID to tell the lock holders apart.
+   */
   setSession(id: number): void {
     this.#module.FS.writeFile(sessionFile, Buffer.from(String(id)));
   }
@@ -236,7 +242,7 @@ class Place {
   #options: ModuleOptions | null = null;
   #endOfHeap = 0;
 
-  /** The number of bytes at the start of memory that may have been modified. */
+  /** The size in bytes of the WebAssembly memory in use, up to the end of the heap. Memory beyond that has not been modified. */
   usedBytes(): number {
     return this.#view().getUint32(this.#endOfHeap, true);
   }
@@ -275,9 +281,10 @@ class Place {
         ...env,
         emscripten_date_now: () => wallUs() / 1000,
         emscripten_get_now: () => monotonicNs() / 1e6,
-        // Requests take no virtual time, so a request's timer would never fire.
+        // Ignore PostgreSQL's timers, such as the statement timeout. A request takes no virtual time, so it would always finish before its timer
+        // fired.
         _setitimer_js: () => 0,
-        // Emscripten's implementation is a no-op.
+        // Emscripten's `fdatasync` does nothing. Forward it to `fsync`, so that the simulated disk sees the sync.
         __syscall_fdatasync: (fd) => -Number(wasi['fd_sync']?.(fd)),
         _dlopen_js: (library) => {
           this.hasNewLibraries = true;

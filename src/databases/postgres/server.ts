@@ -55,7 +55,7 @@ export class PostgresServer {
   readonly #parameters: readonly (readonly [name: string, value: string])[];
   readonly #mostSessions: number;
   readonly #walDelayMs: number;
-  /** Whether a transaction may commit before it is flushed to disk. */
+  /** Whether a commit may return before its data is flushed to disk, because `synchronous_commit` may be off. */
   #commitsEarly: boolean;
   /** The session whose settings are currently applied to the engine. */
   #active: PostgresSession | null = null;
@@ -65,7 +65,7 @@ export class PostgresServer {
   readonly #statements = new Map<string, number>();
   #lastSession = 0;
   #lastRequest = 0;
-  /** The number of requests so far that may have released a lock. */
+  /** Counts the requests that may have released a lock. A request that is blocked on an advisory lock is retried only after this count changes. */
   #progress = 0;
   #idle: Timer | null = null;
   #walWriter: Timer | null = null;
@@ -131,7 +131,10 @@ export class PostgresServer {
     this.#work();
   }
 
-  /** Cancels a session's waiting request. Requests that do not wait take no time, so they finish before they can be cancelled. */
+  /**
+   * Cancels a session's oldest queued request. Only queued requests can be cancelled, because a request that starts running finishes before any other
+   * event is handled.
+   */
   #cancel(process: number): void {
     const session = [...this.#sessions].find(({ id }) => processOf(id) === process);
     const request = session?.requests.shift();
@@ -164,7 +167,10 @@ export class PostgresServer {
     return null;
   }
 
-  /** Rolls back the open transaction if its client would not notice. Returns whether the engine is now free. */
+  /**
+   * Frees the engine for another client by rolling back the open transaction, which is restarted on its client's next request. This is done only if
+   * no work is lost: the transaction has already failed, or it has only read under `read committed`. Returns whether the engine is now free.
+   */
   #suspend(owner: PostgresSession): boolean {
     const { transaction } = owner;
     if (transaction === null || transaction.begin === null) return false;
@@ -262,7 +268,8 @@ export class PostgresServer {
     if (!session.isSuspended) return true;
     session.isSuspended = false;
     engine.query(session.transaction?.begin ?? 'begin');
-    // Restore the failed state, in which the transaction rejects all statements until it ends.
+    // The transaction had failed before it was rolled back. Make the restarted one fail too, so that it rejects all statements until the client ends
+    // it.
     if (session.transaction?.hasFailed === true) engine.run(message('Q', 'select 1 / 0'));
     return true;
   }
@@ -286,7 +293,10 @@ export class PostgresServer {
     if (listened(sql, session.channels)) this.#listenAgain();
   }
 
-  /** Resubscribes the engine to every session's channels after one session has unsubscribed from a channel. */
+  /**
+   * Resubscribes the engine to every channel that some client listens on. All clients share the engine's single session, so one client's `unlisten`
+   * also unsubscribes the others.
+   */
   #listenAgain(): void {
     const channels = new Set([...this.#sessions].flatMap((each) => [...each.channels]));
     for (const channel of channels) this.#parts.engine.query(`listen "${channel.replaceAll('"', '""')}"`);

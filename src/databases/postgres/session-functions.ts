@@ -13,8 +13,11 @@ const lockFunctions = [
 export const lockWaitCode = 'RC001';
 
 /**
- * SQL that gives each client its own advisory locks and process ID, even though all clients share one PostgreSQL session. The low 16 bits of each
- * lock key hold the owner's ID, and the remaining bits hold a hash of the user's key. PostgreSQL's built-in functions are renamed and wrapped.
+ * SQL that gives each client its own advisory locks and process ID, even though all clients share one PostgreSQL session. It replaces PostgreSQL's
+ * built-in functions with wrappers.
+ *
+ * The lock wrappers rewrite each lock key: the high bits are a hash of the requested key, and the low 16 bits are the client's ID. A lock with the
+ * same hash but a different ID therefore belongs to another client.
  */
 export const sessionFunctions = [
   `create function pg_catalog.chaos_session() returns int8 language sql stable security definer

@@ -10,7 +10,10 @@ export interface SessionRequest {
 
 /** A client's open transaction. */
 export interface Transaction {
-  /** The statement that started the transaction. Null if the transaction cannot be restarted. */
+  /**
+   * The statement that started the transaction, such as `BEGIN`. It is run again to restart the transaction after a rollback that lets other clients
+   * run. Null if the transaction cannot be restarted.
+   */
   readonly begin: string | null;
   /** Whether the transaction has only performed reads so far, judging by its SQL text. */
   readonly hasOnlyRead: boolean;
@@ -36,9 +39,15 @@ export class PostgresSession {
   hasChangedSettings = false;
   mayHoldLocks = false;
   transaction: Transaction | null = null;
-  /** Whether the server has rolled back the transaction and will restart it on the client's next request. */
+  /**
+   * Whether the server has rolled back this client's transaction so that other clients can run. The client is not told, and the transaction is
+   * restarted on its next request.
+   */
   isSuspended = false;
-  /** The value of the server's progress counter when the first queued request last blocked on a lock. */
+  /**
+   * The server's count of possible lock releases at the time this session's oldest request last blocked on a lock. The request is retried once that
+   * count changes.
+   */
   waitedAt = -1;
   readonly #prepared = new Map<string, Prepared>();
   #statements = 0;
@@ -67,9 +76,12 @@ export class PostgresSession {
   }
 
   /**
-   * Rewrites the messages so that prepared statements use their names in the shared session. `owners` maps each existing name to the session that
-   * owns it. If another session has replaced a statement, it is prepared again. For each `Parse` message in the result, `parsesOfClient` indicates
-   * whether it came from the client.
+   * Renames the prepared statements in a client's messages, so that they do not collide with other clients' statements in the shared session.
+   *
+   * `owners` maps each statement name in the shared session to the client that last prepared it. If another client has overwritten a statement, an
+   * extra `Parse` message is inserted to prepare it again.
+   *
+   * The returned `parsesOfClient` has one flag per `Parse` message. It is false for inserted messages, whose replies must not reach the client.
    */
   translated(messages: readonly PostgresMessage[], owners: Map<string, number>) {
     const parsesOfClient: boolean[] = [];

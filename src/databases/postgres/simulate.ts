@@ -6,7 +6,7 @@ import { mountFiles } from './disk.ts';
 import { dataPath, PostgresEngine } from './engine.ts';
 import { PostgresServer } from './server.ts';
 
-/** This thread's unused engines. */
+/** PostgreSQL engines left over from finished simulations on this thread. They are reused instead of loading new ones. */
 const idle: PostgresEngine[] = [];
 
 /** Starts a PostgreSQL server on a simulated machine. Resolves once the server is accepting connections. */

@@ -134,7 +134,7 @@ export class RedisProcess {
     const imports: Record<string, Record<string, unknown>> = {};
     for (const { module, name } of webAssembly.Module.imports(program)) {
       const refused = (): never => {
-        // This error code tells the harness that the system under test is not at fault.
+        // Redis called a function that the simulator lacks. `ERR_NOT_SIMULATED` tells the harness that this is not a bug in the system under test.
         throw new ChaosError('ERR_NOT_SIMULATED', `Redis needs ${name}, as for replicas, Sentinel and Cluster`);
       };
       imports[module] ??= {};
@@ -226,8 +226,9 @@ export class RedisProcess {
   }
 
   /**
-   * Emulates the `fork` that Redis uses to write a copy of its data to a file. The child gets a copy of the memory and runs to completion
-   * immediately. Its disk calls are then performed one at a time while Redis keeps running.
+   * Emulates the `fork` that Redis uses to save its data in the background. The child is a second instance with a copy of Redis's memory. It runs to
+   * completion immediately, but its disk calls are only recorded. They are then replayed on the simulated disk, one at a time, while the parent keeps
+   * running.
    */
   #startChild(purpose: number): number {
     const calls: PlannedCall[] = [];
@@ -291,7 +292,7 @@ export class RedisProcess {
 
 const pageBytes = 65_536;
 
-/** A child process's deferred disk call, along with the result that the child was given. */
+/** A disk call that a child process made, recorded to be performed later. `result` is the made-up success value that was returned to the child. */
 interface PlannedCall {
   readonly name: keyof FileCalls;
   readonly given: readonly unknown[];

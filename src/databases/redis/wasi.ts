@@ -60,7 +60,7 @@ type SystemCall = (...given: never[]) => number;
 export class Wasi {
   /** Open files, keyed by descriptor. */
   readonly open = new Map<number, OpenStream>();
-  /** The most recent disk error. It tells the harness that a disk fault caused the program to exit. */
+  /** The most recent disk error. If the program exits, this error is reported as the cause, so the harness can attribute the exit to a disk fault. */
   diskError: Error | null = null;
   readonly #machine: WasiMachine;
   #memory: WasmMemory | null = null;

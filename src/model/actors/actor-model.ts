@@ -26,8 +26,8 @@ export class ActorModel<Local, Message, Input, Past> implements Model<SystemStat
   #view: SystemView<Local, Past> | null = null;
 
   /**
-   * `memory` is the component store memory of another model of the same system. If it is provided, both models assign the same IDs to equal state
-   * parts.
+   * States refer to actor states, messages and histories by ID. To share these IDs with another model of the same system, such as one on another
+   * thread, pass that model's `memory`.
    */
   constructor(system: ActorSystem<Local, Message, Input, Past>, memory?: ComponentMemory) {
     assert(system.inputs.length <= 30, 'each input has a bit');
@@ -117,8 +117,8 @@ export class ActorModel<Local, Message, Input, Past> implements Model<SystemStat
   }
 
   /**
-   * Whether an actor may receive this input. The input must be unused and intended for this actor, and its predecessor must already have been
-   * delivered.
+   * Whether actor `id` may receive an external input now. The input must not have been delivered yet, and must be addressed to this actor or to any
+   * actor. If its `after` field names another input, that one must already have been delivered.
    */
   #mayBeGiven(state: SystemState, id: number, input: number): boolean {
     const { to, after } = present(this.#system.inputs[input], 'the input is known');

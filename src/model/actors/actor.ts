@@ -14,7 +14,10 @@ export interface Actor<Local, Message, Input> {
   timeout(id: number, local: Local, timer: string): Reaction<Local, Message> | null;
   /** Handles an external input, such as a client request. Returns null if the actor rejects the input, which may be offered again later. */
   input?(id: number, local: Local, input: Input): Reaction<Local, Message> | null;
-  /** Describes the steps that the actor or its disk may take spontaneously. `choose` performs the step at index `choice`. */
+  /**
+   * Lists the spontaneous steps that the actor can take in this state, such as its disk finishing a write. Each is given as a description. `choose`
+   * performs one of them, identified by its index in this list.
+   */
   choices?(id: number, local: Local): readonly string[];
   choose?(id: number, local: Local, choice: number): Reaction<Local, Message>;
   /** Returns the possible states after a crash, each with a description. By default, a crash leaves the state unchanged. */
@@ -57,11 +60,14 @@ export interface ActorSystem<Local, Message, Input, Past> {
   readonly timers: readonly string[];
   readonly network: NetworkKind;
   /**
-   * Whether the network may lose messages. Even a lossless network may delay a message forever, and only an `eventually` property can distinguish
-   * that from a loss.
+   * Whether the network may lose messages. This matters only for `eventually` properties. For other properties, a lost message looks the same as one
+   * that has not been delivered yet, which any network allows.
    */
   readonly lossy: boolean;
-  /** The external inputs. Each is delivered at most once, to a specific actor or to any actor, and never before the input at index `after`. */
+  /**
+   * The external inputs, such as client requests. Each is delivered at most once, to the actor `to` or to any actor. If `after` is set, the input is
+   * held back until the input at that index has been delivered.
+   */
   readonly inputs: readonly { readonly to: number | 'any'; readonly after: number | null; readonly input: Input }[];
   /** The maximum number of crashes. */
   readonly maxCrashes: number;

@@ -7,11 +7,13 @@ import { plainBytes, plainOfBytes } from '../plain-values.ts';
 
 /**
  * Stores the parts that make up states: local states, in-flight messages and histories. Each part is stored once under a one-based ID, and a state is
- * a list of these IDs (Holzmann's collapse compression in SPIN). All threads share the store and its IDs. Reads are lock-free. Inserts take a lock,
- * but they are rare because states outnumber parts by thousands to one.
+ * a list of these IDs (Holzmann's collapse compression in SPIN).
  *
- * Parts are compared by their 64-bit content hashes. State fingerprints are sums of the same hashes, so comparing the contents would not make a
- * search any more accurate.
+ * All threads share the store and its IDs. Reads are lock-free. Inserts take a lock, but they are rare because states outnumber parts by thousands to
+ * one.
+ *
+ * Two parts with the same 64-bit content hash are treated as equal. Comparing their contents would gain nothing: state fingerprints are sums of these
+ * hashes, so a search would confuse states with colliding parts anyway.
  *
  * The store reserves enough memory for the maximum number of parts. The operating system commits that memory only as it is used.
  */
@@ -25,8 +27,8 @@ export class ComponentStore {
   #values: unknown[] = [];
   #kept = 0;
   /**
-   * A private index of the parts, which is faster than the shared index. It becomes null once a second thread uses the store or the store grows
-   * large.
+   * A thread-local map from content hash to part ID, which is faster than the index in shared memory. When the store is first shared with another
+   * thread or reaches 10,000 parts, the parts move to shared memory and this becomes null.
    */
   #own: PairTable | null = null;
 

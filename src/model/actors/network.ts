@@ -6,13 +6,16 @@ import type { NetworkKind } from './actor.ts';
  */
 export interface ModelNetwork {
   /**
-   * Puts a message on the network. Like `deliver` and `lose`, this modifies the new state's array, `words`, in place. The message IDs begin at index
-   * `start`.
+   * Puts a message on the network. `words` is the array that encodes a state, and its message IDs begin at index `start`. Like `deliver` and `lose`,
+   * this modifies the array in place.
    */
   send(words: number[], start: number, envelope: number): void;
   deliver(words: number[], start: number, envelope: number): void;
   lose(words: number[], start: number, envelope: number): void;
-  /** Whether the message at index `at` may be delivered or lost next. Among identical messages, only the first is eligible. */
+  /**
+   * Whether the message at index `at` may be delivered or lost next. On an ordered network, it must be the oldest in its channel. On an unordered
+   * network, only the first of several identical messages qualifies, because the others would lead to the same state.
+   */
   mayLeave(words: readonly number[], start: number, at: number): boolean;
 }
 

@@ -4,8 +4,8 @@ import type { ComponentStore } from './component-store.ts';
 import type { Permutations } from './symmetry.ts';
 
 /**
- * The state of an actor system. It holds the crash count, a bitmask of the inputs delivered so far, and the part IDs (component-store.ts) of the
- * history, each actor and each in-flight message.
+ * The state of an actor system, encoded as `[crashes, inputs, history, ...actors, ...messages]`. `crashes` counts the crashes so far, and `inputs` is
+ * a bitmask of the external inputs delivered so far. The remaining elements are IDs of values in the component store (component-store.ts).
  */
 export type SystemState = readonly number[];
 export const place = { crashes: 0, inputs: 1, past: 2, nodes: 3 } as const;

@@ -44,7 +44,10 @@ export class Permutations<Local, Message, Input, Past> {
     return this.#permutations.length;
   }
 
-  /** Applies each permutation of the actors to `given`, the bitmask of delivered inputs. Returns one bitmask per permutation. */
+  /**
+   * Returns the bitmask of delivered inputs as it would be under each permutation of the actors. For example, swapping actors 0 and 1 turns "actor
+   * 0's input was delivered" into "actor 1's input was delivered".
+   */
   inputs(given: number): readonly number[] {
     const known = this.#inputs.get(given);
     if (known !== undefined) return known;
@@ -55,7 +58,10 @@ export class Permutations<Local, Message, Input, Past> {
     return renamed;
   }
 
-  /** Returns the offset of a part's hashes in `hashes`. Each permutation occupies two slots, one for each half of its hash. */
+  /**
+   * Hashes a part of a state, such as a message, under every permutation of the actors. Returns the offset at which the results start in `hashes`.
+   * Each 64-bit hash occupies two consecutive elements.
+   */
   hashesOf(part: number): number {
     const at = 2 * this.count * part;
     if (this.#isKnown[part] !== 1) this.#renameAll(part, at);
@@ -104,8 +110,9 @@ export class Permutations<Local, Message, Input, Past> {
 const partsAtFirst = 4096;
 
 /**
- * Maps each input's index to the index it has after permuting the actors. An input addressed to any actor maps to itself. Identical inputs keep their
- * relative order, so no two map to the same index.
+ * Maps each input's index to the index of its counterpart under a permutation of the actors. For example, if actors 0 and 1 are swapped, an input for
+ * actor 0 maps to the equivalent input for actor 1. An input addressed to any actor maps to itself. Among identical inputs, the nth maps to the nth
+ * counterpart, so the mapping is one-to-one.
  */
 function inputPlaces<Local, Message, Input, Past>(
   { inputs }: ActorSystem<Local, Message, Input, Past>,

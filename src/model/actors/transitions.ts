@@ -11,7 +11,8 @@ export interface Envelope<Message> {
 }
 
 /**
- * The effect of an event on an actor: its new state, the messages it sends, and its observations for the history. All three are stored as part IDs.
+ * The effect of an event on an actor: its new state, the messages it sends, and the facts it adds to the history. Each is given as an ID in the
+ * component store.
  */
 export interface ActorOutcome {
   readonly node: number;
@@ -78,7 +79,7 @@ export class ActorTransitions<Local, Message, Input, Past> {
 
   /** The effect of a non-message event. `which` is the index of the timer, input, choice or crash. */
   happen(node: number, kind: EventKind, which: number): ActorOutcome | null {
-    // Event IDs are negative, because positive IDs are used for messages.
+    // Encode the event as a negative number. It shares a cache with message IDs, which are positive.
     const event = -1 - (which * 8 + eventKinds.indexOf(kind));
     const known = this.#known.get(node, event);
     return known === 0 ? this.#keep(node, event, this.#work(node, kind, which)) : this.#recalled(known);
@@ -174,7 +175,10 @@ export class ActorTransitions<Local, Message, Input, Past> {
     return changes ? outcome : null;
   }
 
-  /** Converts an actor's reaction to part IDs. `node` is the ID of the actor's state before the event, and is reused if the state is unchanged. */
+  /**
+   * Stores the new state, messages and observations from an actor's reaction, and returns their IDs. `node` is the ID of the actor's state before the
+   * event, and is reused if the state is unchanged.
+   */
   #outcome(
     before: Omit<ActorView<Local>, 'local'>,
     { local, commands }: Reaction<Local, Message>,

@@ -31,7 +31,10 @@ export interface ActionAnswer {
   readonly short: string;
   /** The fingerprint of the next state. */
   readonly fingerprint: string;
-  /** Other actions that lead to the same state. A path of fingerprints cannot distinguish them. */
+  /**
+   * Descriptions of other actions that lead to the same state. They are merged into this entry because the explorer identifies a step only by the
+   * state it leads to.
+   */
   readonly same: readonly string[];
   /** The index of the lifeline on which the action occurs. Null if the model has no lifelines. */
   readonly lifeline: number | null;
@@ -83,6 +86,8 @@ export interface PropertyFound {
   readonly name: string;
   readonly expectation: Expectation;
   readonly words: string;
-  /** The fingerprints along the shortest path that decides the property. Null if no such path has been found yet. */
+  /**
+   * The state fingerprints along the shortest example (for `sometimes`) or counterexample (for other properties). Null if none has been found yet.
+   */
   readonly path: readonly string[] | null;
 }

@@ -24,7 +24,8 @@ export interface SearchReport extends SearchProgress {
   /** The path length, in states, up to which the search has visited every path. */
   readonly completeDepth: number;
   /**
-   * The fingerprints along the shortest path that decides each property, indexed by property. An entry is null if no such path has been found yet.
+   * The shortest example or counterexample for each property, as a list of state fingerprints. Indexed by property. An entry is null if none has been
+   * found yet.
    */
   readonly paths: readonly (readonly string[] | null)[];
 }
@@ -35,8 +36,8 @@ const sliceMs = 12;
 const statesPerLook = 16;
 
 /**
- * A breadth-first search that runs in short time slices, so that the same thread can serve the page's requests. It continues past a counterexample,
- * because the page needs an example for every property.
+ * A breadth-first search that runs in short time slices, so that the same thread can serve the page's requests. It does not stop at the first
+ * counterexample, because the page shows a result for every property.
  */
 export class BackgroundSearch<State, Action> {
   readonly #model: Model<State, Action>;

@@ -60,7 +60,7 @@ function answer(target: string, routes: Routes): LoopbackResponse {
     return routed(path, routes);
   } catch (thrown) {
     if (thrown instanceof ChaosError) return errorAnswer(400, thrown.code, thrown.message);
-    // The model threw an error in this state. It may still work in other states.
+    // The model's code threw while this request was being handled. Fail only this request, because the model may still work in other states.
     return errorAnswer(500, 'model-failed', asChaosError(thrown, 'the model failed').message);
   }
 }

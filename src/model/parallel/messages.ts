@@ -24,8 +24,8 @@ export interface ThreadData {
 /** A request to a thread. The thread sends a `Reply` to each request before it receives the next. */
 export type Task =
   /**
-   * Expand the states in `block`, starting at position `from`. The thread returns new states in full blocks, and holds back the last, partially
-   * filled block until it receives a `hand-over` task.
+   * Expand the states in `block`, starting at position `from`. The thread packs the successor states into new blocks, and its reply includes only the
+   * blocks that are full. It keeps filling the last block in later tasks, until a `hand-over` task asks for it.
    */
   | { readonly type: 'expand'; readonly block: SharedArrayBuffer; readonly from: number | null }
   | { readonly type: 'hand-over' }
@@ -50,6 +50,6 @@ export interface Reply {
   readonly rest: number | null;
   /** The number of completed random walks. */
   readonly walks: number;
-  /** Whether the thread abandoned the task because the model has more local states and messages than the store can hold. */
+  /** Whether the thread abandoned the task because the model's table of distinct actor states and messages (`ComponentStore`) is full. */
   readonly tooLarge: boolean;
 }

@@ -62,7 +62,10 @@ class ParallelSearch<State, Action> {
   readonly #options: ParallelOptions;
   readonly #visited = VisitedSet.empty();
   readonly #source: ModelSource;
-  /** The search on the main thread. The other threads start once there is enough work for them. */
+  /**
+   * The main thread's own share of the search. In a breadth-first search, it expands the first levels alone, until 100,000 states have been found and
+   * the worker threads take over.
+   */
   readonly #own: LevelSearch<State, Action>;
   #started: Threads | null = null;
   /** The blocks of states that the threads have not expanded yet. */
@@ -155,8 +158,8 @@ class ParallelSearch<State, Action> {
   }
 
   /**
-   * Expands one state on this thread. Returns false if the level is complete, or if the model has more local states and messages than the store can
-   * hold.
+   * Expands one state on this thread. Returns false if the level is complete, or if the search must stop because the model's table of distinct actor
+   * states and messages is full.
    */
   #expandHere(): boolean {
     try {

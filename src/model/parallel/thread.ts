@@ -72,8 +72,8 @@ function expandBlock(reader: FrontierReader): number | null {
 }
 
 /**
- * Searches depth-first for about `statesPerDive` states, then hands back the states left on the stack in two blocks. The second block holds the newer
- * states.
+ * Searches depth-first for about 10,000 states, then returns the unexpanded states to the main thread. The stack is split in half so that two threads
+ * can continue the work. The older half is sent first.
  */
 function diveFrom(reader: FrontierReader): void {
   push = (entry) => stack.push(entry);

@@ -9,7 +9,7 @@ import type { Reply, Task, ThreadData } from './messages.ts';
 export class Threads {
   readonly sightings: Map<number, DecidingState>;
   readonly trails: Trails = new Map();
-  /** Whether the model has more local states and messages than the store can hold. */
+  /** Whether any thread found that the model's table of distinct actor states and messages (`ComponentStore`) is full. */
   tooLarge = false;
   readonly #threads: readonly Thread[];
 

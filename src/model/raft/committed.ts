@@ -10,15 +10,15 @@ export type Committed = readonly CommittedEntry<Entry>[];
 /** The expected effect of the committed entries, computed independently of the protocol's code. */
 export interface Meaning {
   readonly log: PlainLog;
-  /** The message numbers, in the order in which every application must receive them. */
+  /** The messages, identified by number, in the order in which every node must deliver them to its application. */
   readonly messages: readonly number[];
   /** `upTo[i]` is the number of messages delivered up to and including log index `i`, starting at index 0. */
   readonly upTo: readonly number[];
 }
 
 /**
- * Computes the effect of the committed entries. A stamped message counts only once, and only if its session is open. Sessions never close in the
- * model.
+ * Computes which messages the committed entries should deliver. A message with a stamp (a session ID and a sequence number) may be committed several
+ * times, because clients retry. Only its first copy is delivered, and only if an earlier entry opened its session. Sessions never close in the model.
  */
 export function meaningOf(committed: Committed): Meaning {
   const known = meanings.get(committed);

@@ -5,8 +5,8 @@ import type { State } from '../../raft/protocol/state.ts';
 import { messagesIn, type StoredSnapshot } from './disk.ts';
 
 /**
- * The messages that a node has delivered to its application since it started. In a correct protocol they are determined by the commit index, so
- * tracking them adds no states.
+ * The messages that a node has delivered to its application since it started. Tracking them does not enlarge the state space, because in a correct
+ * protocol they follow from the node's log and commit index.
  */
 export interface Delivered {
   /** The application's state: the message numbers, in delivery order. */

@@ -78,8 +78,8 @@ function isAt({ logStart }: DiskContent, { index, term }: LogStart): boolean {
 }
 
 /**
- * Encodes the application state as one byte per message, followed by a 0. Nodes send snapshots in one-byte chunks, so even a snapshot of a single
- * message has two chunks.
+ * Encodes the application state as one byte per message, followed by a 0. The model sends snapshots in one-byte chunks. The extra byte gives even a
+ * single-message snapshot two chunks, so multi-chunk transfers are exercised.
  */
 export function dataOf(messages: readonly number[]): Uint8Array {
   return Uint8Array.of(...messages, 0);

@@ -9,12 +9,18 @@ export type RaftInput =
   /** Tells the node to take a snapshot of the messages it has delivered. */
   | { readonly kind: 'snapshot' };
 
-/** The first request ID of each kind. A message's payload is the ID of the request that first sent it. */
+/**
+ * Each kind of request has its own range of request IDs, which starts at the given number. A message's payload is the ID of its original request, so
+ * a retry has a new ID but the same payload.
+ */
 const firstOf = { broadcast: 1, stamped: 30, retry: 50, change: 70, transfer: 80, read: 100 } as const;
 
 type Inputs = ActorSystem<unknown, unknown, RaftInput, unknown>['inputs'];
 
-/** Returns the inputs that clients may send to nodes. Inputs of the same kind are sent in sequence. */
+/**
+ * Returns the inputs that clients may send to nodes. Inputs of the same kind are ordered: for example, the second broadcast cannot be submitted
+ * before the first.
+ */
 export function inputsOf(scope: RaftScope): Inputs {
   const { broadcasts, reads, retries, snapshots, changes, compat } = scope;
   if (compat === 'raft-lite') {
@@ -42,7 +48,10 @@ function broadcast(number: number): RaftInput {
   };
 }
 
-/** A client request to broadcast a stamped message. Its retry carries the same stamp. */
+/**
+ * A client request to broadcast a message with a stamp (a session ID and a sequence number). The retry carries the same stamp, so that the protocol
+ * can recognize it as a duplicate.
+ */
 function stamped(at: number, first: number): RaftInput {
   const stamp = { session: sessionId, sequence: at + 1, acknowledged: 0 };
   const request: Request = { type: 'broadcast', payload: payloadOf(firstOf.stamped + at), stamp };

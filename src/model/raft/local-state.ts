@@ -7,8 +7,10 @@ import type { Delivered } from './deliveries.ts';
 import { type DiskContent, faultOf, messagesIn, recovered, type StoredSnapshot } from './disk.ts';
 
 /**
- * A node as plain data: its protocol state, its disk, and the effects waiting on the disk. Write numbers restart at 1 after each sync, so two nodes
- * that will behave identically compare equal even if one has performed more writes.
+ * A node as plain data: its protocol state, its disk, and the effects (such as sending a message) that are held back until a write is synced.
+ *
+ * Unsynced writes are renumbered from 1 after each sync. Otherwise two equivalent nodes would count as different states just because one had
+ * performed more writes in the past.
  */
 export interface RaftLocal extends Delivered {
   readonly state: PlainState;
@@ -36,8 +38,9 @@ export interface SnapshotWrite extends StoredSnapshot {
 }
 
 /**
- * Sorts effects by the write they wait for, then by receiver. The order across receivers is irrelevant to behavior, but without sorting it would
- * distinguish states that are renamings of each other.
+ * Puts held-back effects in a canonical order: by the write they wait for, then by receiver. The order of sends to different receivers does not
+ * affect behavior. Without sorting, symmetry reduction could fail to merge two states that differ only in node names, because their sends would be
+ * listed in different orders.
  */
 export function inOrder(held: readonly HeldEffect[]): HeldEffect[] {
   return [...held].sort((a, b) => a.afterWrite - b.afterWrite || compare(receiver(a), receiver(b)));
@@ -51,7 +54,10 @@ function compare(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-/** The protocol's `State`, minus constants and derived values. All writes up to the last sync are durable. */
+/**
+ * The protocol's `State` as plain data, without constants and derived values. Synced writes are not tracked, so write numbers count from the last
+ * sync.
+ */
 export interface PlainState
   extends Pick<
     State,
@@ -80,8 +86,8 @@ export type PlainRole =
   | (Omit<Extract<Role, { name: 'leader' }>, 'pending'> & { readonly pending: readonly PendingRequest[] });
 
 /**
- * Returns the protocol state, which is built once per local state. The field order matches `recover` in raft/protocol/step.ts, so that the JavaScript
- * engine gives all states the same hidden class.
+ * Converts a node's plain data to the `State` that the protocol core expects, and caches the result. The field order matches `recover` in
+ * raft/protocol/step.ts, so that the JavaScript engine gives all states the same hidden class.
  */
 export function stateOf(local: RaftLocal, config: ProtocolConfig): State {
   const known = states.get(local);
@@ -141,8 +147,8 @@ function plainRole({ role, durableWrite }: State): PlainRole {
     case 'pre-candidate':
       return { ...role, votes: [...role.votes].sort() };
     case 'candidate':
-      // Sort the votes, because their order is irrelevant. Likewise, the number of the write that stores the node's own vote is irrelevant once that
-      // vote is durable, so normalize it to 0.
+      // Normalize the role so that equivalent candidates compare equal. Sort the votes. Number the write that stores the node's own vote relative to
+      // the last sync, with 0 meaning that the vote is already durable.
       return {
         name: 'candidate',
         votes: [...role.votes].sort(),

@@ -3,7 +3,7 @@ import { type KnownLog, type LoggedEntry, logMatching } from '../../node/rules/r
 import type { Entry } from '../../raft/protocol/messages.ts';
 import type { PlainState } from './local-state.ts';
 
-/** Presents a node's log, or the list of committed entries, in the form that Raft's safety rules expect. */
+/** Adapts a node's log, or the list of committed entries, to the `KnownLog` interface used by the checks of Raft's safety properties. */
 export class PlainLog implements KnownLog {
   readonly start: number;
   readonly last: number;

@@ -15,8 +15,8 @@ import type { Observation } from './past.ts';
 import type { Protocol, RaftScope } from './scope.ts';
 
 /**
- * A node's reaction to one event. It consists of one step of the protocol core, the effects that need not wait for the disk, and any steps that
- * follow immediately. It operates on a copy of the node's state.
+ * Processes one event on a copy of a node's state. It passes the event to the protocol core and performs the resulting effects, except those that
+ * must wait for a disk sync. If an effect produces another event, that event is processed too.
  */
 export class Run {
   readonly observations: Observation[] = [];
@@ -30,8 +30,8 @@ export class Run {
   #state: State;
   #fired: TimerName | null = null;
   /**
-   * Whether the current event is a response that the leader forwarded to this node. The leader has delivered the corresponding message, but this node
-   * may not have yet.
+   * Whether the current event is the leader's response to a request that this node forwarded. The node may relay such a response before it has
+   * delivered the message itself, so the usual check for delivery before responding is skipped.
    */
   #answeredAfar = false;
   /** Whether the current event reports that a snapshot from the leader has been stored on disk. */
@@ -127,7 +127,8 @@ export class Run {
     }
     this.#boundTimers();
     const { durableWrite } = this.#state;
-    // Only this project's own properties use observations. The raft-lite properties (`compat`) do not need them.
+    // Record observations in the history, unless the scope mimics the model from the raft-lite library (`compat`). That model's properties do not use
+    // the history.
     if (this.#scope.compat === null) {
       for (const observation of this.observations) this.#commands.push({ type: 'observe', observation });
     }
@@ -165,7 +166,8 @@ export class Run {
         this.#answer(effect.requestId, effect.answer);
         return;
       case 'set-timer':
-        // In raft-lite's model, a timer that fires does not rearm itself. See `raftLite` in scope.ts.
+        // When mimicking raft-lite's model, ignore a request to rearm the timer that just fired, because timers there do not repeat. See `raftLite`
+        // in scope.ts.
         if (this.#scope.compat === null || effect.timer !== this.#fired) this.#commands.push(effect);
         return;
       case 'cancel-timer':
@@ -185,7 +187,7 @@ export class Run {
         this.#receivePiece(effect);
         return;
       case 'configure':
-        // Connection changes have no effect, because the model can route a message to any node.
+        // In a real node, this effect updates the connections to peers. The model has no connections, so there is nothing to do.
         return;
       default:
         unreachable(effect);
@@ -263,13 +265,14 @@ export class Run {
   }
 
   /**
-   * Cancels timers that would take the model beyond the scope's limits.
+   * Cancels timers to keep the state space finite and small. The election timer is cancelled in these cases:
    *
-   * A leader keeps its election timer only to check its quorum or to abort a leadership transfer. The real protocol also uses that timer to give up
-   * on unresponsive learners, but modeling that is not worth the extra states.
+   * - A non-leader has reached the scope's maximum term.
+   * - The node is a pre-candidate. Otherwise it could request prevotes forever within one term.
+   * - The node is a leader, and the scope has neither quorum checks nor leadership transfers, which need the timer. A real leader also uses it to
+   *   give up on unresponsive learners, but modeling that is not worth the extra states.
    *
-   * A node that has requested prevotes does not request them again until its role changes. Otherwise it could repeat the request forever within one
-   * term.
+   * The heartbeat timer is cancelled once a leader has sent the scope's maximum number of heartbeats.
    */
   #boundTimers(): void {
     const { maxTerm, heartbeats, checkQuorum, transfers } = this.#scope;

@@ -28,7 +28,10 @@ export interface Past {
   readonly committed: Committed;
   /** The highest message position reported to any client. Tracked only if the scope includes reads. */
   readonly known: number;
-  /** The unanswered reads, each with the value of `known` when the read began. */
+  /**
+   * The unanswered reads. Each records the highest position that any client had been told of when the read began. The read must return at least that
+   * position.
+   */
   readonly reads: readonly { readonly requestId: number; readonly known: number }[];
   /** The number of answered reads. */
   readonly served: number;
@@ -106,7 +109,10 @@ function committed(past: Past, from: number, entries: readonly Entry[], term: nu
   return differs ? withFault(grown, 'State Machine Safety') : grown;
 }
 
-/** Checks the entries committed after index `before` against earlier entries and refused requests. */
+/**
+ * Checks the newly committed entries, those after index `before`. Records a violation if one repeats an already committed message, or comes from a
+ * request whose client was told that it definitely failed.
+ */
 function withChecks(past: Past, before: number, scope: RaftScope): Past {
   if (!requestsComeOnce(scope)) return past;
   const requests = past.committed.map(({ entry }) => requestOf(entry, scope));
@@ -121,8 +127,8 @@ function withChecks(past: Past, before: number, scope: RaftScope): Past {
 
 function refused(past: Past, requestId: number, scope: RaftScope): Past {
   const subject = subjectOf(requestId);
-  // Check only requests that must have no effect once refused. A stamped message may still be committed by another attempt, and reads and leadership
-  // transfers have no lasting effect.
+  // A refused request must never be committed. Check this only for membership changes and for messages sent without a session. A message sent in a
+  // session may still be committed by a retry, and reads and leadership transfers add no entry of their own.
   const isJudged = subject.kind === 'change' || (subject.kind === 'message' && !subject.isStamped);
   if (!isJudged || past.refused.includes(requestId)) return past;
   const next = { ...past, refused: [...past.refused, requestId].sort((a, b) => a - b) };
@@ -130,7 +136,10 @@ function refused(past: Past, requestId: number, scope: RaftScope): Past {
   return isThere ? withFault(next, 'Definite Errors Hold') : next;
 }
 
-/** Returns the ID of the request that created this entry. Returns null if several requests could have created it, as with stamped messages. */
+/**
+ * Returns the ID of the request that created this entry. Returns null if no request did, or if several could have, as with a message that a client
+ * may retry.
+ */
 function requestOf(entry: Entry, { changes }: RaftScope): number | null {
   if (entry.kind === 'message') return entry.stamp === null ? messageNumberOf(entry.payload) : null;
   if (entry.kind !== 'configuration') return null;

@@ -49,12 +49,18 @@ export function raftProperties(scope: RaftScope): RaftProperty[] {
   ];
 }
 
-/** No node has stopped on an invariant violation. Every scope includes this property, because the other properties say little about stopped nodes. */
+/**
+ * No node has stopped on an invariant violation. This property is always checked. A stopped node does nothing more, so the bug that stopped it could
+ * otherwise pass every other property.
+ */
 const noBrokenInvariant = always('No Broken Invariant', ({ nodes }) =>
   nodes.every(({ local }) => local.failed === null),
 );
 
-/** An unstamped message is committed at most once. A stamped message is delivered at most once per node. */
+/**
+ * A message sent without a session is committed at most once. A message sent in a session may be committed again when the client retries, but each
+ * node delivers it at most once.
+ */
 const noDuplicates = always('No Duplicates', ({ nodes, past }) => {
   const once = ({ local: { delivered } }: ActorView<RaftLocal>) =>
     delivered.every((number, at) => !isStampedNumber(number) || delivered.indexOf(number) === at);
@@ -69,7 +75,8 @@ function examplesOf(scope: RaftScope): RaftProperty[] {
   const { nodes, members, maxTerm, reads, crashes, recovers, lostWrites, retries, changes, transfers } = scope;
   const restarts = crashes > 0 && recovers;
   return [
-    // A deposed leader's entries are overwritten only if a majority that excludes it elects a new leader. That requires three members and two terms.
+    // Expect a log truncation only with at least three members and two terms. A deposed leader's entries are overwritten only if a majority that
+    // excludes it elects a new leader.
     ...(maxTerm > 1 && members > 2 ? [sometimes('Deposed Leader Overwritten', ({ local }) => local.truncated)] : []),
     ...(maxTerm > 1 && (nodes > 1 || restarts) ? [sometimes('Committed Outlives Leader', leadsWithOlder)] : []),
     ...(restarts && lostWrites ? [sometimes('Lost Write Recovered', hasLostNoop)] : []),
@@ -120,7 +127,10 @@ function leadsWithOlder(node: ActorView<RaftLocal>, { committed }: Past): boolea
   return leads(node) && first !== undefined && first.term < state.term && has(state, 1, first.entry);
 }
 
-/** Whether the node appended a no-op as leader of its current term, but is now running without that entry. Only a crash can cause this. */
+/**
+ * Whether the node lost an unsynced write in a crash and has restarted. This is detected by a missing no-op: the node was elected in its current
+ * term, so it appended a no-op, yet its log has no entry from that term.
+ */
 function hasLostNoop({ id, up, local }: ActorView<RaftLocal>, { leaders }: Past): boolean {
   const { role, term, log, logStart } = local.state;
   if (!up || role.name === 'leader' || logStart.term === term || log.some((entry) => entry.term === term)) return false;
@@ -131,7 +141,7 @@ function hasRetry(committed: Past['committed']): boolean {
   return committed.filter(({ entry }) => entry.kind === 'message' && entry.stamp?.sequence === 1).length > 1;
 }
 
-/** The logs match each other and the committed entries. */
+/** Whether Raft's Log Matching property holds between every pair of logs, and between each log and the committed entries. */
 function logsMatch({ nodes, past: { committed } }: View): boolean {
   if (!nodes.every(({ local }) => termsRise(local.state))) return false;
   const logs = nodes.map(({ local }) => new PlainLog(local.state));

@@ -18,7 +18,8 @@ import { beginningOf, initialMembers, type Protocol, type RaftScope } from './sc
  * Only the disk survives a crash. The log is written in order, so the disk may keep any prefix of the unsynced writes. A pending snapshot is a
  * separate file, and may or may not survive.
  *
- * Time does not advance, so a node considers its leader recently heard from until its own election timeout fires.
+ * The clock never advances in the model. Once a node has heard from a leader, it therefore treats that contact as recent until its own election
+ * timeout fires.
  */
 export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
   readonly #scope: RaftScope;
@@ -152,7 +153,10 @@ export function transfereesOf(scope: RaftScope, id: number, { state, transfers }
   return voters.filter((transferee) => transferee !== nodeNames(scope.nodes)[id]);
 }
 
-/** Decodes `choice` into a step. Choices are numbered in this order: disk syncs, storing a snapshot, leadership transfers. */
+/**
+ * Decodes an index into the list returned by `choices`. With n unsynced writes, choices 0 to n - 1 sync the first 1 to n writes. The next choice
+ * stores a snapshot, if one is pending. Each remaining choice transfers leadership to a different node.
+ */
 export function chosen({ writes, snapshotWrites }: RaftLocal, choice: number): Chosen {
   if (choice < writes.length) return { kind: 'sync', count: choice + 1 };
   const stores = snapshotWrites.length > 0 ? 1 : 0;

@@ -17,8 +17,8 @@ export interface RaftScope {
   /** The number of reads. Each may be submitted to any node. */
   readonly reads: number;
   /**
-   * The number of messages that a client sends in its session, which is open from the start. The client may send each message twice, and each attempt
-   * may go to any node.
+   * The number of messages that a client may retry. Each may be sent twice, to any node each time. They are sent in a client session, which lets the
+   * protocol detect duplicates and is already open in the initial state.
    */
   readonly retries: number;
   /** The number of snapshots that nodes take. */
@@ -46,15 +46,21 @@ export interface RaftScope {
   /** The initial disks and committed entries. Null for empty disks. */
   readonly beginning: Beginning | null;
   readonly symmetry: boolean;
-  /** Restricts the model to the events and properties of raft-lite's model (see `raftLite`). Null selects the full model. */
+  /** Set to `raft-lite` to use only the events and properties of the model in the raft-lite library (see `raftLite`). Null selects the full model. */
   readonly compat: 'raft-lite' | null;
 }
 
-/** A starting state that a longer run could have produced. It shortens the path to events that would otherwise occur late. */
+/**
+ * A custom initial state, which must be one that the protocol could reach from empty disks. Starting there lets a shallow search reach situations
+ * that would otherwise take many steps.
+ */
 export interface Beginning {
   /** Each node's disk. */
   readonly disks: readonly DiskContent[];
-  /** The committed entries covered by snapshots. The model cannot infer them from later commits. */
+  /**
+   * The committed entries that the initial snapshots have replaced. They must be listed here because the model learns of committed entries by
+   * watching nodes commit them, and no node commits these again.
+   */
   readonly committed: readonly Entry[];
 }
 
@@ -117,8 +123,8 @@ export function initialMembers({ members }: RaftScope): Configuration {
 }
 
 /**
- * Returns the initial disks and committed entries, or null if the disks are empty. If a client starts with a session, every initial member's log
- * opens that session at index 2, in term 1.
+ * Returns the initial disks and committed entries, or null if the disks are empty. A scope with `retries` needs an open client session. Unless it
+ * specifies its own disks, each initial member then starts with two entries from term 1: a no-op, and the entry that opens the session.
  */
 export function beginningOf(scope: RaftScope): Beginning | null {
   if (scope.beginning !== null || scope.retries === 0) return scope.beginning;

@@ -8,8 +8,10 @@ import type { Past } from './past.ts';
 import type { RaftScope } from './scope.ts';
 
 /**
- * Renames the nodes in every value. The protocol core treats all members identically, and uses their order only for iteration. Requests are renamed
- * only with `compat`, where each node has its own request. `isSymmetric` determines which scopes allow renaming.
+ * Defines symmetry reduction for the Raft model: how to permute the node names in states, messages, inputs and the history. This is sound because the
+ * protocol core treats all members identically, and uses their order only for iteration. Use it only for scopes that satisfy `isSymmetric`.
+ *
+ * When mimicking raft-lite's model (`compat`), each node has its own client request, so request IDs are permuted along with the nodes.
  */
 export function raftSymmetry(scope: RaftScope): ActorSymmetry<RaftLocal, Message, RaftInput, Past> {
   const renamings = new Map<readonly number[], Renaming>();
@@ -31,17 +33,23 @@ export function raftSymmetry(scope: RaftScope): ActorSymmetry<RaftLocal, Message
   };
 }
 
-/** Whether a scope's nodes may be renamed. This requires every node to be a member at all times. */
+/** Whether symmetry reduction is sound for a scope. The nodes are interchangeable only if every node is a member at all times. */
 export function isSymmetric({ nodes, members, changes }: RaftScope): boolean {
   return members === nodes && changes.length === 0;
 }
 
 /** The fields that hold request IDs. */
 const requestFields: readonly string[] = ['requestId', 'forwarded', 'delivered'];
-/** The fields that list all members, sorted by name. Renaming leaves them unchanged. */
+/**
+ * The fields that list all members, sorted by name. They are skipped when renaming nodes, because permuting all the names and sorting them again
+ * would give the same list.
+ */
 const memberFields: readonly string[] = ['configuration', 'members', 'target'];
 
-/** Renames nodes in plain data. This affects every string, as well as lists that are ordered by node. */
+/**
+ * Applies a permutation of the nodes to plain data. It replaces node names such as `n1` in every string, and reorders lists that have one item per
+ * node.
+ */
 class Renaming {
   readonly #permutation: readonly number[];
   readonly #renamesRequests: boolean;
@@ -54,7 +62,10 @@ class Renaming {
     this.#names = new Map(names.map((name, id) => [name, names[permutation[id] as number] as string]));
   }
 
-  /** Renames the nodes in a value. `field` names the field that holds the value, either directly or as a list item. */
+  /**
+   * Renames the nodes in a value. `field` is the name of the property that holds the value or its enclosing list. It identifies values that need
+   * special handling, such as request IDs.
+   */
   of(value: unknown, field: string): unknown {
     if (typeof value === 'string') return value.replace(/\bn\d+\b/g, (name) => this.#names.get(name) ?? name);
     if (typeof value === 'number') return requestFields.includes(field) ? this.#request(value) : value;
@@ -69,7 +80,10 @@ class Renaming {
     return field === 'progress' ? items.map((_, id) => items[this.#permutation.indexOf(id)]) : items;
   }
 
-  /** Renames a request ID. This is needed only with `compat`, where node `id` owns request `id + 1` and the payload equals the request ID. */
+  /**
+   * Permutes a request ID along with the nodes. This applies only when mimicking raft-lite's model, where node `i` always receives request `i + 1`.
+   * If node `i` becomes node `j`, request `i + 1` becomes `j + 1`. Payloads are mapped the same way, because a payload is its request's ID.
+   */
   #request(requestId: number): number {
     return this.#renamesRequests ? (this.#permutation[requestId - 1] as number) + 1 : requestId;
   }

@@ -17,7 +17,10 @@ export interface ApiContext {
   readonly carryOut: CarryOut;
 }
 
-/** Executes a procedure call. `carriedOut` is the correct implementation, and planted bugs replace it. */
+/**
+ * Executes a stored procedure call, such as `counter.add`. Nodes normally use the function `carriedOut`. A planted bug can supply a faulty
+ * implementation instead.
+ */
 export type CarryOut = (context: ApiContext, call: ProcedureCall) => Promise<ProcedureResult>;
 
 /** Handles a request. A thrown RaftError becomes an error response. */

@@ -40,7 +40,7 @@ interface Place {
     readonly watch: NodeObserver | null;
   };
   readonly state: NodeState;
-  /** The state wrapped as a state machine, including the planted bug, if any. */
+  /** `state` as a state machine for the Raft library. If a snapshot bug is planted, this is the faulty version. */
   readonly machine: StateMachine<ChangeResult>;
   /** Exits the process after the node has failed. */
   readonly broken: (error: Error) => void;
@@ -76,7 +76,8 @@ const makers: Readonly<Record<NodeSettings['application'], (place: Place) => Pro
       stateMachine: null,
       started: (raft) => {
         node = raft;
-        // The previous process may have exited after writing the state but before reporting the write.
+        // Report the stored position and trim the log up to it now. The previous process may have written these messages to its database and exited
+        // before it could do either.
         if (stored.position > 0) {
           place.ports.watch?.kept(stored.position);
           raft.trim(stored.position);
@@ -98,8 +99,8 @@ function placeOf({ settings, ports: { clock, disk }, state }: Place) {
 const mostFreeBytes = 200_000;
 
 /**
- * Creates a state machine that persists its own state and streams its snapshots in chunks. As with database pages, the same state has different bytes
- * on different nodes.
+ * Creates a state machine that persists its own state and streams its snapshots in chunks. Each snapshot is randomly padded and scrambled, so two
+ * nodes produce different bytes for the same state, as real databases do.
  */
 function streamed({ settings, machine }: Place, stored: StoredState): StreamedStateMachine<ChangeResult> {
   const random = seededRandom(settings.seed).fork(`pages of ${settings.node}`);
@@ -138,8 +139,8 @@ async function* pagesOf(parts: readonly Uint8Array[], pageBytes: number): AsyncG
 }
 
 /**
- * XORs every 16th byte with `key`, so that chunks from different snapshots cannot be combined. Calling it again with the same key restores the
- * original bytes.
+ * XORs every 16th byte with `key`. Each snapshot gets a random key, so a node that wrongly mixes chunks from two snapshots ends up with corrupt data.
+ * Calling this again with the same key restores the original bytes.
  */
 function scrambled(bytes: Uint8Array, key: number): Uint8Array {
   const changed = bytes.slice();
@@ -147,7 +148,9 @@ function scrambled(bytes: Uint8Array, key: number): Uint8Array {
   return changed;
 }
 
-/** Returns a random length of at most `most`. The distribution is roughly log-uniform, so every bit length is about equally likely. */
+/**
+ * Returns a random number from 0 to `most`. The distribution is roughly log-uniform: a value in the tens is about as likely as one in the thousands.
+ */
 export function randomBytesUpTo(most: number, random: Random): number {
   const digits = random.integer(0, 32 - Math.clz32(most));
   return Math.min(most, random.integer(0, (1 << digits) - 1));
@@ -166,7 +169,10 @@ class InSession implements StateAccess {
     return this.#raft.read(timeoutMs);
   }
 
-  /** Broadcasts a message. A stamped message already belongs to the client's own session, so it bypasses the node's session. */
+  /**
+   * Broadcasts a message in this node's session. A message with a `stamp` (a session ID and sequence number) is already in the client's own session,
+   * so it is sent unchanged.
+   */
   async broadcast(payload: Uint8Array, timeoutMs?: number, stamp?: Stamp): Promise<number> {
     if (stamp !== undefined) return this.#raft.broadcast(payload, timeoutMs, stamp);
     return this.#within((session) => session.broadcast(payload, timeoutMs));
@@ -196,14 +202,16 @@ class InSession implements StateAccess {
 }
 
 /**
- * The number of results that a node retains for its callers. A caller might not learn its message's position until after the message has been
- * applied.
+ * The number of recent messages whose results a node keeps. A caller looks up its result by message position, and may learn that position only after
+ * the message has been applied.
  */
 const keptResults = 1000;
 const copyTimeoutMs = 2000;
 const copyPauseMs = 100;
 
-/** Applies a node's deliveries to a database, which is used instead of a state machine. */
+/**
+ * Reads committed messages from `Raft.deliveries` and applies them to the node's own database. Used when the node gives the library no state machine.
+ */
 class Follower implements StateAccess {
   readonly #raft: Raft<ChangeResult>;
   readonly #place: Place;
@@ -279,7 +287,8 @@ class Follower implements StateAccess {
     const { state, ports, settings } = this.#place;
     const { clock, client } = ports;
     for (;;) {
-      // Do not use the addresses in the log. If this cluster is a copy, they point to the original cluster.
+      // Try the client addresses that the members have announced, then those in the settings. Do not use the member addresses in the Raft log: if
+      // this cluster was started from a copy, they point to the original cluster.
       const known = [
         ...Object.values(this.#raft.status().clientAddresses),
         ...settings.members.map(({ host }) => formatAddress({ host, port: clientPort })),

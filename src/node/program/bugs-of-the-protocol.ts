@@ -181,8 +181,8 @@ const forgottenSessions: ProtocolBug = {
 };
 
 /**
- * Planted bug: a node acknowledges log entries before syncing them. If a majority loses power, acknowledged messages are lost. The leader never
- * counts its own entries early, so the bug requires several nodes.
+ * Planted bug: a follower acknowledges log entries before syncing them. If a majority loses power, acknowledged messages are lost. A leader still
+ * syncs its own entries before counting them toward a majority, so a single-node cluster is unaffected.
  */
 const earlyAck: ProtocolBug = {
   of: 'protocol',
@@ -222,7 +222,8 @@ export const unanimousQuorum: ProtocolBug = {
   plant: (step) => (state, event) => {
     const candidate = withVote(state, event);
     const voters = votersOf(latestConfiguration(state));
-    // The correct protocol elects a leader as soon as it has a majority, so withhold the votes from it until the last one arrives.
+    // The wrapped, correct protocol would make this node leader on a simple majority. To require unanimity, record each vote here, and call that
+    // protocol only once every voter has granted its vote.
     if (candidate !== null && !voters.every((voter) => candidate.votes.includes(voter))) {
       return { state: { ...state, role: candidate }, effects: [] };
     }

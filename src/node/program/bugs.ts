@@ -132,7 +132,7 @@ const staleAddresses: AddressBug = {
   summary: 'a node looks for its peers where they were when the cluster was made, so they lose each other if all move',
   workload: 'broadcast',
   nemeses: ['restart:addresses=new:every=8:for=2'],
-  // A member's name doubles as its original address, both in simulations and in Docker.
+  // Use each peer's name as its host. In both simulations and Docker, the name is the address that the peer had when the cluster was created.
   plant: ({ node, members }) => {
     const own = members.find(({ name }) => name === node)?.host;
     const first = (name: string): string => (name === own ? `${name}.invalid` : name);
@@ -146,7 +146,10 @@ interface SnapshotBug extends BugDescription {
   plant(state: StateMachine<ChangeResult>): StateMachine<ChangeResult>;
 }
 
-/** Planted bug: a snapshot contains the map as it was when the previous snapshot was taken. */
+/**
+ * Planted bug: a snapshot contains an outdated key-value map, copied when the previous snapshot was taken. A node that restores the snapshot loses
+ * the changes made between the two.
+ */
 const staleSnapshot: SnapshotBug = {
   of: 'snapshots',
   name: 'stale-snapshot',

@@ -26,8 +26,8 @@ import { procedures } from './procedures.ts';
  */
 export function clientApi(context: ApiContext, broken: (error: Error) => void): ApiHandler {
   return async (request, respond) => {
-    // The promise must be created by the clock. A simulation pauses virtual time until the continuations of such promises have run, but it does not
-    // wait for other promises.
+    // Wrap the response in `clock.promise` so that a simulation knows about it. The simulation lets code that awaits such a promise run before it
+    // advances virtual time. It does not wait for an ordinary promise.
     const answer = context.clock.promise<Promise<ApiResponse>>((resolve) => resolve(answerTo(context, request)));
     try {
       respond(await answer);
@@ -88,8 +88,8 @@ const status: Route = async ({ raft, state, clock }) => {
 };
 
 /**
- * The timeout for a membership change or leadership transfer, in milliseconds. Operators wait longer than this for a response, so a change never
- * starts after they have given up.
+ * The timeout for a membership change or leadership transfer, in milliseconds. It is shorter than the caller's own timeout, so the node never starts
+ * a change after the caller has given up on it.
  */
 const timeoutMs = 2500;
 
@@ -129,8 +129,10 @@ const openSession: Route = async ({ raft }) => {
 };
 
 /**
- * `POST /broadcast` responds once the message is committed. If `session` and `number` are set, a retried message is delivered only once.
- * `acknowledged` is the highest number that the client will never retry, and defaults to `number - 1`.
+ * `POST /broadcast` responds once the message is committed.
+ *
+ * To make retries safe, a client passes a `session` ID and the message's sequence `number`. The message is then delivered only once. With
+ * `acknowledged`, the client promises not to resend any message up to that number. It defaults to `number - 1`.
  */
 const broadcast: Route = async ({ messages }, { body }) => {
   const { message, session, number, acknowledged } = (body ?? {}) as Readonly<Record<string, unknown>>;
@@ -162,7 +164,10 @@ const deliveries: Route = async ({ raft, state }, { path }) => {
   return okResponse({ node, boot, from, messages: state.messages(from, maxMessagesPerRead) });
 };
 
-/** `GET /state` returns the full state. Other nodes copy it when their own logs no longer contain the next messages to apply. */
+/**
+ * `GET /state` returns this node's full application state. Another node fetches it to catch up when the messages that it needs next have been
+ * compacted out of its log.
+ */
 const wholeState: Route = async ({ state }) =>
   okResponse({ position: state.position, state: decodeSnapshot(state.snapshot()) });
 

@@ -7,11 +7,11 @@ export type ReplicatedCommand =
   | { readonly kind: 'message'; readonly text: string }
   | { readonly kind: 'change'; readonly change: Change };
 
-/** The change that is encoded as an empty message, so that runs also exercise zero-length messages. */
+/** Generating a unique ID is encoded as a zero-length message, so that runs also test how the library handles empty messages. */
 const emptyChange = { f: 'call', procedure: 'unique-ids.generate', key: '', argument: null } as const;
 const emptyText = JSON.stringify(emptyChange);
 
-/** A change to the map or the lists. */
+/** A change to a node's replicated state: either to its key-value map or to the lists that transactions use. */
 export type Change =
   | { readonly f: 'write'; readonly key: string; readonly value: Scalar | readonly Scalar[] }
   | { readonly f: 'cas'; readonly key: string; readonly from: Scalar; readonly to: Scalar }

@@ -15,7 +15,10 @@ export class NodeState implements StateMachine<ChangeResult> {
   readonly #values: Store = new Map();
   /** The text of every message and change, starting at position 1. */
   #messages: string[] = [];
-  /** The encoded messages from earlier snapshots. Every snapshot contains all messages, so this cache avoids encoding any message twice. */
+  /**
+   * The first `count` messages, as already encoded for an earlier snapshot. Every snapshot contains all messages, so the next one reuses these bytes
+   * and encodes only the newer messages.
+   */
   #encoded: { readonly count: number; readonly bytes: Uint8Array } = nothingEncoded;
 
   /** The position of the last message that was applied. */

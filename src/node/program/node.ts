@@ -50,7 +50,8 @@ export async function startNode(settings: NodeSettings, ports: NodePorts): Promi
   const bug = settings.bug === null ? null : plantedBug(settings.bug);
   const state = new NodeState();
   const broken = (error: Error): void => {
-    // The stack trace helps locate bugs in the code. Environmental errors, such as a full disk, have no stack trace.
+    // Log the stack trace, if there is one, to help locate a bug. Errors caused by the environment, such as a full disk, have none, so only their
+    // message is logged.
     const { stack = '' } = error.cause instanceof Error ? error.cause : error;
     const [calls = ''] = /(\n\s+at .*)+$/.exec(stack) ?? [];
     ports.log(`stopped: ${error.message}${calls}`);

@@ -8,18 +8,19 @@ export const peerPort = 7000;
 export const clientPort = 8000;
 
 /**
- * The node's timeout for a client request, in milliseconds. It is shorter than the client timeout, so that clients find out when a request had no
- * effect because there was no leader.
+ * How long a node works on a client request before failing it, in milliseconds. This is shorter than the client's own timeout. If there is no leader,
+ * the client therefore learns that its request had no effect, instead of timing out with an unknown outcome.
  */
 export const requestTimeoutMs = 4000;
 
 /**
- * The ways in which the node's program can use the library:
+ * The ways in which the node's program can use the Raft library:
  *
- * - `memory`: an in-memory state machine whose snapshots are a single buffer.
- * - `disk`: a state machine with its own on-disk storage. Its snapshots are streamed in chunks and differ between nodes, and its messages are sent in
- *   sessions.
- * - `deliveries`: no state machine. The program consumes the deliveries and trims the log.
+ * - `memory`: an in-memory state machine. Each snapshot is a single buffer.
+ * - `disk`: a state machine with its own on-disk storage. Snapshots are streamed in chunks, and their bytes differ between nodes. Messages are sent
+ *   in a session, which deduplicates retries.
+ * - `deliveries`: no state machine. The program reads committed messages from `Raft.deliveries`, stores them itself, and calls `trim` to shorten the
+ *   log.
  */
 export const applications = ['memory', 'disk', 'deliveries'] as const;
 export type ApplicationKind = (typeof applications)[number];

@@ -44,7 +44,8 @@ export class Tracer implements DriverTrace {
         this.#write({ event: 'role', ...now, term: after.term });
       }
     }
-    // Trace the snapshot before the log changes, because new log entries may follow the snapshot.
+    // Write the `snapshot` line before any `truncate` or `append` line. Entries appended in the same step may continue from the snapshot's last
+    // index, so a reader must see the snapshot first.
     if (before.snapshot !== after.snapshot && after.snapshot !== null) {
       const { index, term, configuration, position } = after.snapshot;
       const installed = index > before.commitIndex && index <= after.commitIndex;

@@ -2,8 +2,10 @@ import type { MicroOperation } from './commands.ts';
 import type { ListStore } from './list-store.ts';
 
 /**
- * A plan for executing a transaction. For `read`, the node responds once it has caught up with all earlier commits. For `change`, the changes are
- * replicated one at a time, and the response is built from their results.
+ * A plan for executing a transaction:
+ *
+ * - `read`: the node waits until it has applied everything committed before the request, then reads its local state.
+ * - `change`: each item of `changes` is replicated in turn as its own log entry. `answer` builds the response from their results.
  */
 export type TransactionPlan =
   | { readonly kind: 'read' }
@@ -13,7 +15,10 @@ export type TransactionPlan =
       answer(found: readonly MicroOperation[]): readonly MicroOperation[];
     };
 
-/** Plans a transaction, given this node's current `lists`. The correct implementation is `planned`; planted bugs substitute their own. */
+/**
+ * Decides how to execute a transaction, given this node's current `lists`. Nodes normally use the function `planned`. A planted bug can supply a
+ * faulty planner instead.
+ */
 export type TransactionPlanner = (operations: readonly MicroOperation[], lists: ListStore) => TransactionPlan;
 
 /**

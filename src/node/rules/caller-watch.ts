@@ -23,7 +23,10 @@ export class CallerWatch {
   readonly #lives = new Map<NodeId, Life>();
   /** For each node, the last message position that its application has saved, and whether the application has failed since the node started. */
   readonly #applications = new Map<NodeId, { kept: number; hasFailed: boolean }>();
-  /** For each leader and term, when each node last responded to that leader. Times are `#observations` values. */
+  /**
+   * When each node last sent a response to a leader, keyed first by that leader and its term, then by the responding node. Times are logical: they
+   * come from a counter of observed steps and responses.
+   */
   readonly #answers = new Map<string, Map<NodeId, number>>();
   /** The latest term in which any node has responded to a leader. */
   #latestTerm = 0;
@@ -33,11 +36,11 @@ export class CallerWatch {
   #committed = 0;
   /** The fingerprints of all delivered messages, in position order. Positions are one-based. */
   readonly #delivered: number[] = [];
-  /** The position of each delivered session message, keyed by `numberOf(stamp)`. */
+  /** The position at which each session message was delivered, keyed by its session ID and sequence number packed into one number. */
   readonly #stamped = new Map<number, number>();
   /**
-   * How many more times each message may be delivered, keyed by fingerprint. A broadcast increments the count; a delivery or a definite rejection
-   * decrements it.
+   * How many more times each message may be delivered, keyed by a hash of the message. Each broadcast adds one. Each delivery subtracts one, and so
+   * does each failure that is reported as having had no effect. A negative count is a violation.
    */
   readonly #open = new Map<number, number>();
 
@@ -46,7 +49,10 @@ export class CallerWatch {
     this.#check = check;
   }
 
-  /** Records that a node has started. `isNew` marks its first start, in which case its log may contain messages from unknown callers. */
+  /**
+   * Records that a node has started. `isNew` means that this watcher has not seen the node before. Its log may then hold messages whose broadcasts
+   * were never observed, so each of them is allowed one delivery.
+   */
   started(node: NodeId, { log }: State, isNew: boolean): void {
     if (isNew) {
       for (const entry of log.slice(log.first, log.last))
@@ -171,7 +177,8 @@ export class CallerWatch {
     const { role, term, config } = before;
     if (asked === undefined || !isServed || role.name !== 'leader') return;
     const leases = [before, after].map((state) => (state.role.name === 'leader' ? (state.role.leaseUntilMs ?? 0) : 0));
-    // The read was requested under a lease, so no other node can have been leader at that time. It does not matter if the read was served later.
+    // A read that arrived during the leader's lease needs no confirmation, because no other node can have been leader at that time. This holds even
+    // if the read was served after the lease expired.
     if (asked.nowMs < Math.max(...leases)) return;
     // If there is no newer leader, the read is correct even without confirmation.
     if (this.#latestTerm <= term) return;
@@ -210,8 +217,8 @@ interface Life {
   /** Unanswered requests from the node's callers. */
   readonly waiting: Set<number>;
   /**
-   * The reads that this node received as leader, keyed by originating node and request ID. `at` is an `#observations` value, and `nowMs` is the time
-   * on this node's clock.
+   * The reads that this node received as leader, keyed by originating node and request ID. Each has two arrival times: `at` on the watcher's logical
+   * clock, and `nowMs` on this node's clock.
    */
   readonly reads: Map<string, { readonly at: number; readonly nowMs: number }>;
 }

@@ -15,7 +15,9 @@ import {
   stateMachineSafety,
 } from './rules.ts';
 
-/** Functions for inspecting log entries. Traced entries carry less information than the entries in a real log. */
+/**
+ * Functions for inspecting one representation of log entries. There are two: full entries from a node's log, and the abbreviated entries in a trace.
+ */
 export interface EntryKind<E> {
   readonly isSame: SameEntry<E>;
   /** Returns the members of a configuration entry, or null for any other entry. */
@@ -23,8 +25,11 @@ export interface EntryKind<E> {
 }
 
 /**
- * Records facts that no node may contradict: each term's leader, the log entries, and the committed entries. These facts can never be retracted, so
- * they may arrive in any order or not at all. Clock skew and lost trace lines therefore cause no false positives.
+ * Collects facts that no node may contradict: each term's leader, the entry at each index and term, and the committed entries. Reports a violation
+ * when two observations conflict.
+ *
+ * Once true, such a fact stays true, so the order of observations does not matter. A missing observation can only hide a conflict. Clock skew and
+ * lost trace lines therefore cause no false positives.
  */
 export class ProtocolFacts<E extends { readonly term: number }> {
   readonly #kind: EntryKind<E>;

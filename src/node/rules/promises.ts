@@ -29,7 +29,10 @@ export function appliedRead(node: string, position: number, applied: number): Ve
 
 /**
  * Checks that a leader without a lease serves a read only after hearing from a majority since the read was requested. `answered` lists the leader and
- * the nodes it has heard from. They must form a majority in at least one of `configurations`, the configurations before and after the step.
+ * the nodes it has heard from.
+ *
+ * The step that served the read may have changed the membership. `configurations` therefore holds the membership before and after that step, and a
+ * majority in either one is enough.
  */
 export function confirmedRead(
   node: string,
@@ -63,8 +66,8 @@ export function deliveredOnce(node: string, position: number, earlier: number | 
 }
 
 /**
- * Checks that the cluster never forgets which of a session's messages were acknowledged, even if an old message is resent. Otherwise it could deliver
- * them twice. `before` and `after` are the last acknowledged sequence numbers before and after a step.
+ * Checks that a session's highest acknowledged sequence number never decreases, even if an old message is resent. Messages up to that number are
+ * rejected as duplicates, so lowering it could let one be delivered twice. `before` and `after` are its values before and after a step.
  */
 export function keepsAcknowledgements(node: string, session: number, before: number, after: number): Verdict {
   if (after >= before) return null;

@@ -84,7 +84,8 @@ export class ProtocolWatch {
         this.#callers.message(event, from, to, message);
         if (event !== 'send' || message.kind !== 'vote' || !message.granted) return;
         const { term = 0, votedFor = null } = this.#states.get(from) ?? {};
-        // The sender may have voted for itself as a candidate. No message reveals a self-vote, so record it here.
+        // If the sender already has a vote in this term, record that vote first. It may be a candidate's vote for itself, which appears in no
+        // message. Granting a second vote would otherwise go unnoticed.
         if (term === message.term && votedFor !== null) this.#facts.granted(from, votedFor, term);
         this.#facts.granted(from, to, message.term);
       },
@@ -105,7 +106,8 @@ export class ProtocolWatch {
     if (durableWrite >= last.termWrite) this.#facts.check(durableVote(node, { term, votedFor: null }, now));
     if (votedFor !== null && now.term === term && this.#hasStoredVote(node, last))
       this.#facts.check(durableVote(node, last, now));
-    // The node may have stored a newer snapshot from the leader without installing it. In that case, the snapshot replaces the log.
+    // Compare the old and new logs only if the new one starts at or before the old commit index. A later start means that the node restarted from a
+    // leader's snapshot, which it had stored but not yet installed. That snapshot legitimately replaces the log.
     if (now.logStart.index <= last.commitIndex)
       this.#facts.check(durableLog(node, durableIndex, new StateLog(last), new StateLog(now)));
   }
@@ -132,7 +134,8 @@ export class ProtocolWatch {
     const { term, votedFor, log } = after;
     if (before.term === term) this.#facts.check(oneVote(voter, term, votedFor, before.votedFor));
     const candidate = votedFor === null ? undefined : this.#states.get(votedFor);
-    // The check needs the voter's log as of the vote, which is unknown if the same step also changed the log.
+    // Skip the check that the candidate's log is at least as up-to-date if this step also changed the voter's log. It is then unknown which version
+    // of that log the vote was based on.
     if (votedFor === null || candidate?.role.name !== 'candidate' || candidate.term !== term || log !== before.log)
       return;
     const [own, other] = [new StateLog(after), new StateLog(candidate)];
@@ -143,7 +146,8 @@ export class ProtocolWatch {
   #elected(node: NodeId, before: State, after: State): void {
     const { term } = after;
     const voters = this.#nodesWhere((state, voter) => {
-      // Assume that a node in a later term granted its vote, because it could have voted for any candidate in this term.
+      // A node that has moved on to a later term no longer records its vote in this one. Assume that it voted for this leader, to avoid a false
+      // alarm.
       if (state.term !== term) return state.term > term;
       return state.votedFor === node && this.#hasStoredVote(voter, state);
     });
@@ -170,7 +174,8 @@ export class ProtocolWatch {
     const members = latestConfiguration(after);
     const [was, is] = [progressOf(before), progressOf(after)];
     if (was === is) return;
-    // Whether each member is in the same slot of the configuration before and after the step. A leader indexes follower progress by slot.
+    // Whether the configuration is unchanged. A leader stores follower progress in an array in configuration order, so only then does an array index
+    // refer to the same member before and after the step.
     const hasSamePlaces = latestConfiguration(before) === members;
     for (const [place, { id }] of members.entries()) {
       const match = is[place]?.match ?? 0;
@@ -182,8 +187,8 @@ export class ProtocolWatch {
   #checkMatch(leader: NodeId, state: State, follower: NodeId, match: number): void {
     const other = this.#states.get(follower);
     const { term } = state;
-    // A follower in a later term may have dropped entries that it had acknowledged. A follower in an earlier term has not acknowledged anything to
-    // this leader.
+    // Skip a follower that has moved on to a later term, because it may legitimately have dropped entries that it had acknowledged. A follower in an
+    // earlier term is still checked: it cannot have acknowledged anything to this leader.
     if (other === undefined || other.term > term) return;
     const progress = { match, stored: Math.max(other.durableIndex, other.logStart.index), term };
     this.#facts.check(followerProgress(leader, new StateLog(state), follower, new StateLog(other), progress));
@@ -202,8 +207,8 @@ export class ProtocolWatch {
   }
 
   /**
-   * Checks a node's new entries against all other logs. Checking against one leader's log is not enough, because a single step may handle messages
-   * from several terms.
+   * Checks each entry that a step added against every entry seen so far with the same index and term, on any node. Comparing with one leader's log
+   * would not be enough, because a single step may accept entries from the leaders of several terms.
    */
   #checkEntries(node: NodeId, before: State | null, after: State): void {
     const log = new StateLog(after);
@@ -234,7 +239,8 @@ export class ProtocolWatch {
     if (leader === undefined || leader === node || state?.term !== term) return;
     const match = matchIndexOf(state, node);
     if (log.last >= match) return;
-    // A node cannot have acknowledged an entry that it never had in this term. If the leader's matchIndex claims otherwise, the leader is at fault.
+    // The node's log is shorter than the leader's matchIndex for it. If the node had that entry earlier in this term, blame the node for dropping an
+    // acknowledged entry. Otherwise, it cannot have acknowledged the entry, so blame the leader's matchIndex.
     if (before.term === term && before.log.last >= match)
       this.#facts.check(keepsAcknowledged(node, log.last, { leader, match, term }));
     else this.#checkMatch(leader, state, node, match);
@@ -252,7 +258,7 @@ export class ProtocolWatch {
     if (!isVote && message.kind !== 'append-rejected') return;
     const { term } = message;
     const other = this.#states.get(to);
-    // A message from an earlier term is rejected regardless of its contents.
+    // Whether the rejected message may be from an earlier term. Rejecting such a message is always correct, so the check is skipped.
     const isLate = events.some((event) => event.type === 'receive' && event.from === to && event.message.term < term);
     if (other?.term !== term || after.term !== term || isLate) return;
     const log = new StateLog(other);
@@ -269,8 +275,8 @@ export class ProtocolWatch {
   #commits(node: NodeId, before: State, after: State): void {
     const { log, commitIndex, term } = after;
     const isCounted = before.role.name === 'leader' && after.role.name === 'leader' && before.term === term;
-    // Check for a majority if this node counted replicas as leader, or if it is the first to commit the entry. Other followers just learn the commit
-    // index from their leader.
+    // Verify that a majority stores the entry in two cases: this node committed it as leader, or no node has committed it before. Otherwise, the node
+    // is a follower that merely learned of an earlier commit.
     if (isCounted || commitIndex > this.#facts.lastCommitted) this.#checkCounting(node, before, after, isCounted);
     for (let index = Math.max(before.commitIndex + 1, log.first); index <= commitIndex; index++)
       this.#facts.committed(node, index, log.get(index), term);
@@ -291,8 +297,9 @@ export class ProtocolWatch {
         (commitIndex <= state.durableIndex && new StateLog(state).termAt(commitIndex) === entryTerm),
     );
     const configurations = [before, after].map(latestConfiguration);
-    // A leader that commits a joint configuration appends the next configuration in the same step. If that step also deposes the leader, the next
-    // configuration may be missing from the log in `after`, so add it here.
+    // A leader that commits a joint configuration switches to the final one in the same step, and may commit more entries under it. If that step also
+    // deposes the leader, the final configuration may already be gone from its log. Reconstruct it, so that a majority of the new voters is accepted
+    // too.
     if (before.role.name === 'leader' && term > before.term) configurations.push(settled(latestConfiguration(before)));
     this.#facts.check(commitMajority(node, commitIndex, term, holders, configurations));
   }

@@ -10,7 +10,7 @@ import { membersInWords, type TracedMember } from '../trace.ts';
 
 type Verdict = BrokenRule | null;
 
-/** The known part of a node's log. */
+/** A view of a node's log, limited to the entries that have not been compacted into a snapshot. */
 export interface KnownLog {
   /** The index just before the first entry. */
   readonly start: number;
@@ -96,8 +96,8 @@ export function refusesConflictsOnly(
 }
 
 /**
- * Checks that a majority has persisted a vote for the leader. The step may have changed the membership, so `voters` only needs to be a majority in
- * one of `configurations`.
+ * Checks that a majority has persisted a vote for the new leader. `voters` are the nodes that have done so. `configurations` holds the membership
+ * before and after the step that elected the leader, and a majority in either one is enough.
  */
 export function voteMajority(
   node: string,
@@ -231,8 +231,8 @@ export function samePosition(node: string, index: number, position: number, know
 }
 
 /**
- * Checks that a majority has stored a committed entry. The step may have changed the membership, so `holders` only needs to be a majority in one of
- * `configurations`.
+ * Checks that a majority has stored a committed entry. `holders` are the nodes that have stored it. The step that committed the entry may have
+ * changed the membership, so `configurations` lists each membership that may have applied. A majority in any one of them is enough.
  */
 export function commitMajority(
   node: string,

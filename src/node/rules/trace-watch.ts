@@ -15,8 +15,10 @@ import { acknowledgesOwn, commitMajority, durableLog, durableVote, keepsAcknowle
 import { TracedLog } from './traced-log.ts';
 
 /**
- * Detects Raft rule violations in node traces. Clocks differ between nodes, and a killed node loses its last trace lines. Each node is therefore
- * checked against its own history, in trace order. Comparisons across nodes use only facts that cannot change.
+ * Detects Raft rule violations in the nodes' traces.
+ *
+ * The traces cannot be merged into one exact timeline, because clocks differ and a killed node loses its last lines. Each line is therefore checked
+ * against the earlier lines of the same trace. Across nodes, only facts that stay true forever are compared, such as which node led a term.
  */
 export class TraceWatch {
   readonly #facts: ProtocolFacts<TracedEntry>;
@@ -39,8 +41,9 @@ export class TraceWatch {
   }
 
   /**
-   * Records that a node's trace has an unreadable line or, if `isLeftOut` is true, missing lines. The node is not checked again until it restarts. A
-   * killed node often leaves a partial line, which does not count as a gap.
+   * Suspends checking of a node until its next restart, because part of its trace is unusable. If `isLeftOut` is true, lines are missing, and the
+   * trace is marked as incomplete. Otherwise, one line was unreadable. That does not mark the trace, because a killed node often leaves a partial
+   * line.
    */
   missed(name: string, isLeftOut: boolean): void {
     if (isLeftOut) this.incomplete.add(name);
@@ -118,10 +121,12 @@ export class TraceWatch {
     const { name, term, log } = now;
     const { vote, acknowledged } = before;
     if (vote !== null) this.#facts.check(durableVote(name, vote, { term, votedFor }));
-    // The node may have stored a newer snapshot from the leader without installing it. In that case, the snapshot replaces the log.
+    // Skip the log comparison if the recovered log starts after the old commit index. The node then restarted from a leader's snapshot, which it had
+    // stored but not yet installed. That snapshot legitimately replaces the log.
     if (log.start > before.commit) return;
-    // Compare uncommitted entries only if the node restarts in the same term in which its trace ended. Otherwise, a later leader may have replaced
-    // them during steps whose trace lines were lost.
+    // Find the last entry that must have survived the restart. Entries that were durable and committed always must. Uncommitted entries count only if
+    // the node acknowledged them, or stored them as leader, in the term in which it restarts. After a term change, a new leader may have replaced
+    // them, and the trace lines showing this may be lost.
     const acknowledgedTo = acknowledged?.term === term ? acknowledged.match : 0;
     const led = before.isLeader && before.term === term ? before.durable : 0;
     const stored = Math.max(Math.min(before.durable, before.commit), acknowledgedTo, led);
@@ -146,8 +151,8 @@ export class TraceWatch {
       node.newMembers = entry.members ?? node.newMembers;
       this.#logged(node, index + place);
     }
-    // A new leader appends its first entry in the same step in which it is elected. The leader's log is not fully known until that entry is traced,
-    // so the election is checked here.
+    // Check an election here, at the new leader's first append, rather than at its `role` line. Both lines come from the same step, but only now does
+    // the trace show the leader's complete log.
     if (!node.isElected) return;
     node.isElected = false;
     this.#facts.elected(name, term, log);
@@ -166,8 +171,8 @@ export class TraceWatch {
 
   #committed(node: TracedNode, { commitIndex, term, position }: CommitTrace): void {
     const { name, log, accepted, durable, members, newMembers } = node;
-    // Check for a majority only if the entry is from the leader's own term, because a leader commits no other entries by counting replicas. An entry
-    // from another term must have been committed earlier in the same step, while the node was still a follower.
+    // Check for a majority only if the entry is from the leader's own term, because a leader commits no other entries by counting replicas. If the
+    // entry is older, the node committed it as a follower and was elected later in the same step.
     if (node.isLeader && log.termAt(commitIndex) === term) {
       const holders = [...accepted].filter(([, match]) => match >= commitIndex).map(([id]) => id);
       if (durable >= commitIndex) holders.push(name);
@@ -210,7 +215,7 @@ export class TraceWatch {
 /** A node's state, reconstructed from its own trace. */
 interface TracedNode {
   readonly name: string;
-  /** The node's current boot number, starting at 1. It is 0 if trace lines are missing. */
+  /** The node's current boot number, starting at 1. Set to 0 after a gap in the trace, which suspends checking until the node restarts. */
   boot: number;
   term: number;
   isLeader: boolean;

@@ -8,7 +8,10 @@ import type { AppendTrace } from '../trace.ts';
 export interface CitedEntry {
   readonly index: number;
   readonly term: number;
-  /** The client operation that wrote the entry. Null if the anomaly names only the entry. */
+  /**
+   * The client operation that wrote the entry. Null if the entry was found through a log index or message in the anomaly, rather than through an
+   * operation.
+   */
   readonly operation: Pair | null;
 }
 
@@ -18,9 +21,15 @@ interface Wanted {
   readonly sinceNs: number;
   readonly untilNs: number;
   left: number;
-  /** Groups of JSON-encoded values. An entry matches if its command contains every value in some group. */
+  /**
+   * The JSON-encoded values to look for, one group per write. For example, writing 5 to key `x` gives the group `"x"`, `5`. An entry matches if its
+   * command contains every value in some group.
+   */
   readonly groups: readonly (readonly string[])[];
-  /** The operation's JSON-encoded key. An entry that matches no group is matched by key instead, because a node may have computed the value. */
+  /**
+   * The operation's JSON-encoded key, used as a fallback for entries whose values match no operation. A node may log a value that it computed, such
+   * as a counter's new total, instead of the value that the client sent.
+   */
   readonly key: string | null;
 }
 
@@ -33,9 +42,15 @@ const mostEntries = 4;
  */
 export class CitedEntries {
   readonly found: CitedEntry[] = [];
-  /** The entries that the anomaly cites directly. The story also describes how they were replicated. */
+  /**
+   * The subset of `found` that the anomaly cites, either directly or through one of its operations. For these entries, the story also shows each
+   * replication step.
+   */
   readonly central: CitedEntry[] = [];
-  /** For each operation, the entries that contain all of its values. Several concurrent operations may have written the same values. */
+  /**
+   * For each operation, the entries that matched it by value rather than only by key. An entry is listed under several operations if they ran
+   * concurrently and wrote the same values.
+   */
   readonly #exact = new Map<Pair, CitedEntry[]>();
   readonly #cited: ReadonlySet<number>;
   readonly #wanted: readonly Wanted[];
@@ -95,14 +110,20 @@ export class CitedEntries {
     if (entry.operation === null || this.#cited.has(entry.operation.invocation.index)) this.central.push(entry);
   }
 
-  /** The entries that an operation may have written. Empty if there are too many to be useful. */
+  /**
+   * The entries that an operation may have written. Empty if the operation reached the limit on matching entries, because the match is then too
+   * ambiguous to trust.
+   */
   of(operation: Pair): readonly CitedEntry[] {
     const isVague = this.#wanted.some((wanted) => wanted.operation === operation && wanted.left === 0);
     return isVague ? [] : (this.#exact.get(operation) ?? []);
   }
 }
 
-/** Returns an operation's JSON-encoded key. Returns null if the operation has no result, because its entries could appear at any time. */
+/**
+ * Returns an operation's JSON-encoded key, for matching log entries by key alone. Returns null unless the operation succeeded. Without a completion
+ * time to bound the search, every later entry with that key would match.
+ */
 function keyOf({ invocation, completion }: Pair): string | null {
   return invocation.key === undefined || completion?.type !== 'ok' ? null : JSON.stringify(invocation.key);
 }

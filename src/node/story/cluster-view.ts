@@ -37,8 +37,11 @@ const answersOfFollowers: readonly string[] = ['append-accepted', 'append-reject
 export class ClusterView {
   readonly #nodes: ReadonlyMap<string, NodeView>;
   /**
-   * The highest index that each follower has acknowledged in a term. The maximum is kept because heartbeat responses may carry a lower index. If a
-   * follower's clock is behind, its own trace appears to store the entry only after the leader received the acknowledgement.
+   * For each follower, the highest index that a leader has seen it acknowledge, and the term. Heartbeat responses may carry a lower index, so the
+   * maximum within the term is kept.
+   *
+   * This serves as proof that the follower has an entry. With clock skew, the follower's own trace may show the entry being stored only after the
+   * leader received the acknowledgement.
    */
   readonly #accepted = new Map<string, { readonly term: number; readonly index: number }>();
   readonly isExact: boolean;

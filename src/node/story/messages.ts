@@ -75,7 +75,10 @@ function arrived(timeNs: number, sentNs: number, { from, to }: MessageTrace, tol
   return { ...told, timeNs, sentNs, kind: 'message', nodes: [to], from, words };
 }
 
-/** Describes a message that never arrives. A lost vote request matters more to the story than a delivered one, because it may prevent an election. */
+/**
+ * Describes a message that never arrives. A lost vote or prevote request gets a higher priority in the story than a delivered one, because its loss
+ * may prevent an election.
+ */
 function missed(timeNs: number, { kind, from, to }: MessageTrace, told: Told): StoryStep {
   const weight = kind.startsWith('request-') ? 3 : told.weight;
   const alike = `${told.alike ?? `${kind} ${from} ${to}`} lost`;
@@ -133,7 +136,7 @@ function tellMessage(scene: Scene, sender: NodeView, message: MessageTrace): Tol
   }
 }
 
-/** Describes a prevote response. The response matters only if no election follows. */
+/** Describes a prevote response. It is marked as part of an attempted election, and is worth showing only if no actual election follows. */
 function tellPrevote({ from, to, term, granted }: MessageTrace): Told {
   const words = granted === true ? `${from} would vote for ${to} in term ${term}` : `${from} would not vote for ${to}`;
   return { words, weight: 3, alike: `prevote ${from} ${to} ${granted}`, election: 'considered' };
@@ -171,8 +174,8 @@ function tellRefusal({ view }: Scene, { last, log }: NodeView, { from, to, term,
 }
 
 /**
- * Describes a follower's acknowledgement of entries. It matters to the story if it responds to a snapshot, or if it is the follower's first
- * acknowledgement of an uncommitted entry cited by the anomaly.
+ * Describes a follower's acknowledgement of entries. Most acknowledgements get a low priority in the story. Two kinds get a high one: a response to a
+ * snapshot, and a follower's first acknowledgement of an uncommitted entry that the anomaly cites.
  */
 function tellAcceptance(scene: Scene, sender: NodeView, message: MessageTrace): Told {
   const { log, offered } = sender;
@@ -200,8 +203,10 @@ function tellAcceptance(scene: Scene, sender: NodeView, message: MessageTrace): 
 }
 
 /**
- * Explains why an acknowledgement is false, or returns null. Responses from earlier terms are not checked, because the log may have changed while
- * they were waiting for a disk write.
+ * Checks whether a follower really has the entries that it acknowledges. Returns the discrepancy, such as `its log ends at 7`, or null if none is
+ * found.
+ *
+ * An acknowledgement from an earlier term is not checked. The log may have changed while that message was waiting for a disk write.
  */
 function whyFalse({ view }: Scene, sender: NodeView, { to, index, term }: MessageTrace): string | null {
   const upTo = index ?? 0;
@@ -215,8 +220,8 @@ function whyFalse({ view }: Scene, sender: NodeView, { to, index, term }: Messag
 }
 
 /**
- * Describes a false acknowledgement. Nodes often repeat these, so the story highlights only the first occurrence overall and the first for each entry
- * cited by the anomaly.
+ * Describes an acknowledgement of entries that the follower has not actually stored. Nodes often repeat these, so only two kinds are highlighted: a
+ * follower's first in a term, and its first that covers each entry cited by the anomaly.
  */
 function falsely(scene: Scene, { from, to, term, index }: MessageTrace, told: Told, why: string): Told {
   const cited = scene.cited.central.filter((entry) => entry.index <= (index ?? 0));

@@ -75,7 +75,8 @@ export class RaftStory implements TraceStory {
   objectionTo(pair: Pair): string {
     const { invocation, completion } = pair;
     const entries = this.#scene.cited.of(pair);
-    // A request may have several entries, because a node retries it after a leader change. The response refers to an entry that a majority holds.
+    // A retry after a leader change can put one request in the log several times. Treat the copies that a majority holds as the ones acknowledged to
+    // the client. If there is no such copy, use them all.
     const held = entries.filter(({ index, term }) => this.#scene.unlessHeld(index, term) === '');
     for (const { index, term } of held.length > 0 ? held : entries) this.#acknowledged.set(`${index} ${term}`, pair);
     const node = this.#scene.view.node(completion?.node ?? invocation.node ?? '');
@@ -172,8 +173,8 @@ export class RaftStory implements TraceStory {
   }
 
   /**
-   * Describes the votes that a node received in a term. `but` holds an objection if they fall short of a majority. Both strings are empty during a
-   * membership change, which requires two majorities.
+   * Describes the votes that a node received in a term. `words` is the tally, such as ` with 2 of 5 votes`. `but` is `, although that is no majority`
+   * if the votes fall short, and empty otherwise. Both are empty in a joint configuration, where one tally cannot express the two majorities needed.
    */
   #votesInWords(node: NodeView, term: number): { readonly words: string; readonly but: string } {
     const voters = node.voters ?? this.#scene.view.nodes.map(({ name }) => name);
@@ -207,7 +208,8 @@ export class RaftStory implements TraceStory {
       .map(([id]) => id);
     const isHeard = this.#scene.view.isMajority([node.name, ...heard], node);
     const isVoter = node.voters?.includes(node.name) ?? true;
-    // Do not flag a leader that steps down during a membership change, because it needs majorities of both the old and the new voters.
+    // Do not flag a leader that steps down in a joint configuration. It needs separate majorities of the old and the new voters, so the single
+    // majority counted here does not prove that it had a quorum.
     return isHeard && isVoter && !node.isJoint
       ? `, although ${enumeration(heard)} ${heard.length > 1 ? 'have' : 'has'} just answered it: with itself that is a majority`
       : '';
@@ -237,8 +239,8 @@ export class RaftStory implements TraceStory {
       if (index <= node.commit || index > upTo || entry === undefined) continue;
       const isFirst = !committedNs.has(index);
       if (isFirst) committedNs.set(index, this.#nowNs);
-      // Object if the entry is not durable on a majority, but only when all timestamps come from a single clock. With clock skew, a follower may
-      // appear to commit an entry before any other node has stored it.
+      // Flag the commit as a violation if the entry is not durable on a majority. Do so only when all timestamps come from a single clock. With clock
+      // skew, a correct commit may appear to happen before the other nodes stored the entry.
       const doubt = isFirst ? this.#scene.unlessHeld(index, entry.term) : '';
       const but = this.#scene.view.isExact ? doubt : '';
       const words = `${node.name} commits ${entryInWords(index, entry)}${but}`;
@@ -285,7 +287,8 @@ export class RaftStory implements TraceStory {
     const isSettled = members.every(({ standing }) => standing === 'voter' || standing === 'learner');
     const isHasty = role === 'leader' && isSettled && !isJoint && changed.length > 1;
     const but = isHasty ? `, at once, although the majority of ${before.join(', ')} should have to agree` : '';
-    // Whether this is the first report of the change. Later reports from followers matter less, because followers just replicate the leader's change.
+    // Whether this node is the first to switch to these members. Followers that switch later get a lower priority in the story, because they only
+    // repeat the same change.
     const isFirst = this.#scene.isNews(`members ${JSON.stringify(members)}`);
     const words = `${name} goes by other members from now on: ${membersInWords(members)}${but}`;
     this.#happened(name, role === 'leader' || isFirst ? 2 : 4, words, { isWrong: isHasty });

@@ -30,8 +30,8 @@ export class Scene {
   }
 
   /**
-   * Returns an objection to an entry, such as `, although only n1 has entry 7 on disk`. Returns an empty string if the entry is held by a majority of
-   * the voters in at least one node's configuration.
+   * Returns a clause saying that too few nodes have stored an entry, such as `, although only n1 has entry 7 on disk`. Returns an empty string if a
+   * majority has stored it. Nodes may disagree about who the voters are, and a majority according to any one node is enough.
    */
   unlessHeld(index: number, term: number): string {
     const holders = this.view.holders(index, term);
@@ -42,11 +42,12 @@ export class Scene {
   }
 
   /**
-   * Returns an objection to a read if the node lacks an entry that was committed before `sinceNs`, the start of the read. Otherwise, returns an empty
-   * string.
+   * Returns a clause, starting with `, although`, that explains why a read on this node is stale. A read is stale if the node has not yet committed
+   * an entry that was committed elsewhere before the read began at `sinceNs`. Returns an empty string otherwise.
    */
   unlessCurrent(node: NodeView, sinceNs: number): string {
-    // Raise no objection if the node has restarted since the read began, because it may have responded before the restart.
+    // Do not call the read stale if the node has restarted since the read began. It may have responded before the restart, so its current commit
+    // index proves nothing.
     if ((this.startedNs.get(node.name) ?? 0) > sinceNs) return '';
     const missing = this.cited.found.find(
       ({ index }) => index > node.commit && (this.committedNs.get(index) ?? Number.POSITIVE_INFINITY) < sinceNs,

@@ -11,7 +11,7 @@ export interface NodeStart {
 export interface MetNode {
   /** The random ID of the peer's directory. */
   readonly directoryId: number;
-  /** The peer's most recent start during which it connected to this node, or null if unknown. */
+  /** The most recent run of the peer's process that connected to this node, identified by its start number and random ID. Null if unknown. */
   readonly start: NodeStart | null;
 }
 
@@ -42,7 +42,10 @@ function byNode<T>(codec: Codec<T>): Codec<ReadonlyMap<NodeId, T>> {
   };
 }
 
-/** Creates records for nodes whose directory IDs are known but whose starts are not. */
+/**
+ * Creates peer records from directory IDs alone. Each record's `start` is null, meaning that it is unknown which run of the peer's process last
+ * connected.
+ */
 export function withoutStarts(directories: Iterable<readonly [NodeId, number]>): ReadonlyMap<NodeId, MetNode> {
   return new Map(Array.from(directories, ([id, directoryId]) => [id, { directoryId, start: null }]));
 }

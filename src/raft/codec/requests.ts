@@ -4,7 +4,7 @@ import { type Codec, flag, list, oneOf, payload, record, text, u53, word } from 
 
 /** The codec for a client request that a follower forwards to its leader. */
 const request = oneOf<Request, 'type'>('type', {
-  // `ofTerm` is not encoded, because a follower never forwards a request that sets it.
+  // The `ofTerm` field is not encoded. It restricts a message to the leader of one term, and followers never forward such messages.
   broadcast: (take) => ({ type: 'broadcast', stamp: take(stamp), payload: take(payload) }),
   'open-session': () => ({ type: 'open-session' }),
   'transfer-leadership': (take) => ({ type: 'transfer-leadership', to: take(text) }),

@@ -103,11 +103,11 @@ export function list<T>(item: Codec<T>): Codec<readonly T[]> {
 }
 
 /**
- * Builds a record, calling `take` for each encoded field. The order of the calls determines the order of the fields in the encoding. All other fields
- * are constants.
+ * Describes a record's encoding as a function that builds the record, such as `(take) => ({ kind: 'noop', term: take(u53) })`. Each `take` call
+ * declares an encoded field, and the fields are encoded in call order. Other fields, such as `kind` here, are constants and are not encoded.
  *
- * Records are built as object literals so that V8 gives them the same hidden classes as the protocol's own literals. Otherwise the protocol's
- * functions would become polymorphic and run slower for both kinds of object.
+ * Building an object literal gives decoded records the same V8 hidden classes as the records that the protocol creates itself. With two different
+ * shapes, the protocol's functions would become polymorphic and run slower.
  */
 export type Build<T> = (take: <V>(codec: Codec<V>) => V) => T;
 

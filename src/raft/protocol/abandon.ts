@@ -39,8 +39,7 @@ export function becomeFollower(context: StepContext, leader: NodeId | null): voi
 }
 
 /**
- * Fails the requests whose entries are uncommitted. The error is indefinite, because a deposed leader cannot know whether those entries will be
- * committed.
+ * Fails the requests whose entries are uncommitted. The error reports the outcome as unknown, because a later leader may still commit those entries.
  */
 function abandonPending(context: StepContext, pending: readonly PendingRequest[]): void {
   answerTogether(
@@ -57,13 +56,19 @@ function abandonReads(context: StepContext, reads: readonly PendingRead[]): void
   }
 }
 
-/** Fails the forwarded requests. The error is indefinite, because this node cannot know what its former leader did with them. */
+/**
+ * Fails the requests that this node forwarded to its former leader. The error reports the outcome as unknown, because that leader may have appended
+ * them to its log.
+ */
 export function abandonForwarded(context: StepContext, forwarded: readonly number[]): void {
   const { id } = context.state.config;
   for (const requestId of forwarded) answer(context, { origin: id, requestId }, indefinite('leadership-lost'));
 }
 
-/** Ends a leadership transfer. `by` is the node that deposed this leader, or null if the leader is abandoning the transfer. */
+/**
+ * Ends a leadership transfer and responds to the caller. `by` is the node whose higher term deposed this leader, or null if the transfer ends for
+ * another reason. The transfer has succeeded if `by` is its target, and has failed otherwise.
+ */
 export function abandonTransfer(context: StepContext, by: NodeId | null): void {
   const { role, commitIndex, applied } = context.state;
   if (role.name !== 'leader' || role.transfer === null) return;

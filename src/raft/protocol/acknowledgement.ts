@@ -35,12 +35,14 @@ function onAccepted(context: StepContext, from: NodeId, matchIndex: number): voi
   assert(matchIndex <= context.state.log.last, 'a follower matches at most the whole log of the leader');
   const progress = progressOf(context.state, from);
   const { mode } = progress;
-  // While a leader is sending a snapshot, its heartbeats refer to index 0, so the responses say nothing about the follower's log.
+  // Ignore heartbeat responses while a snapshot is being sent to this follower. Those heartbeats refer to index 0, so their responses say nothing
+  // about its log. Only an acknowledgement that covers the snapshot's last index ends the transfer.
   if (mode.name === 'snapshot' && matchIndex < mode.snapshot.index) return;
   const match = Math.max(progress.match, matchIndex);
   const next = Math.max(progress.next, match + 1);
   let inflight = 0;
-  // A heartbeat response does not advance `match` or acknowledge an in-flight message, so it leaves the in-flight count unchanged.
+  // Count one in-flight message as acknowledged only if the response advances `match`. A response that does not, such as one to a heartbeat, leaves
+  // the count unchanged.
   if (mode.name === 'replicate' && match < next - 1) inflight = mode.inflight - (match > progress.match ? 1 : 0);
   const replicate = { name: 'replicate', inflight: Math.max(0, inflight) } as const;
   setProgress(context, from, { match, next, mode: replicate });

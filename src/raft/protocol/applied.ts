@@ -57,8 +57,8 @@ function used(session: SessionRecord, lastUsed: number, stamp: Stamp, position: 
 }
 
 /**
- * The number of delivered messages that a session remembers. Older messages count as acknowledged. The limit is low because every snapshot contains
- * all sessions.
+ * The number of recent messages that a session remembers in order to answer retries. A retry of an older message is rejected with
+ * `already-acknowledged`. The limit is low because every snapshot contains all sessions.
  */
 export const rememberedMessages = 100;
 
@@ -83,7 +83,8 @@ function done(applied: AppliedState, index: number, position: number): AppliedEn
 }
 
 /**
- * Returns the result for an entry whose message is not delivered. The error is indefinite, because an earlier attempt may have delivered the message.
+ * Returns the result for an entry whose message is rejected instead of delivered. The error reports the outcome as unknown, because an earlier copy
+ * of the same message may have been delivered.
  */
 function refused(applied: AppliedState, code: 'session-expired' | 'already-acknowledged'): AppliedEntry {
   return { applied, delivery: null, answer: { ok: false, code, definite: false } };

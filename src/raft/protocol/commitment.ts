@@ -10,9 +10,10 @@ import type { State } from './state.ts';
 import { answerTogether, type StepContext, serveWaitingReads, termAt } from './step-context.ts';
 
 /**
- * Commits the entries that are durable on a majority. They must include an entry from the leader's own term, because entries from earlier terms are
- * never committed just by counting replicas (section 5.4.2, figure 8). The leader counts toward the majority only if it is a voter, and only for
- * entries that it has made durable.
+ * Advances the leader's commit index to the last entry that is durable on a majority. That entry must be from the leader's own term. Entries from
+ * earlier terms are committed along with it, never by counting their own replicas (section 5.4.2, figure 8).
+ *
+ * The leader counts toward the majority only if it is a voter, and only for entries that are durable on its own disk.
  */
 export function advanceCommitIndex(context: StepContext): void {
   const { state } = context;

@@ -17,8 +17,8 @@ export function configurationCommitted(state: State): boolean {
 }
 
 /**
- * Returns the members that the latest configuration removes. This node keeps communicating with them until that configuration is committed, because
- * one of them may be the leader that commits it, or its vote may be needed.
+ * Returns the members that the latest configuration removes, or none once that configuration is committed. Until then, this node must stay connected
+ * to them. One of them may be the leader that commits the configuration, or its vote may be needed in an election.
  */
 export function leavingMembers({ configurations }: State): Configuration {
   const latest = configurations.at(-1)?.configuration ?? [];
@@ -55,8 +55,8 @@ export function hasQuorum(configuration: Configuration, agrees: (id: NodeId) => 
 }
 
 /**
- * Returns the highest value that a majority of the voters has reached, or 0 if there are no voters. A joint configuration requires separate
- * majorities of the old and the new voters.
+ * Returns the highest value of `numberOf` that a majority of the voters has reached. For example, match indexes of 9, 7 and 4 give 7. In a joint
+ * configuration, the old and the new voters are evaluated separately, and the lower result is returned. Returns 0 if there are no voters.
  */
 export function heldByQuorum(configuration: Configuration, numberOf: (id: NodeId) => number): number {
   const byNewVoters = heldByMajority(configuration, ['voter', 'incoming'], numberOf);
@@ -64,7 +64,10 @@ export function heldByQuorum(configuration: Configuration, numberOf: (id: NodeId
   return Math.min(byNewVoters, heldByMajority(configuration, ['voter', 'outgoing', 'demoted'], numberOf));
 }
 
-/** The highest number that a majority of the members with these standings has reached; 0 if there are no such members. */
+/**
+ * Returns the highest value of `numberOf` that a majority of a group has reached, or 0 if the group is empty. The group consists of the members whose
+ * standing, such as `voter` or `incoming`, is in `standings`.
+ */
 function heldByMajority(
   members: Configuration,
   standings: readonly Standing[],
@@ -127,7 +130,10 @@ export function sameConfiguration(a: Configuration, b: Configuration): boolean {
   );
 }
 
-/** Whether this configuration is a valid target for a membership change. It must have unique names, no joint standings, and at least one voter. */
+/**
+ * Whether this configuration is a valid target for a membership change. Names must be unique, every member must be a plain voter or learner, and
+ * there must be at least one voter.
+ */
 export function isSettled(configuration: Configuration): boolean {
   const ids = new Set(configuration.map(({ id }) => id));
   return (

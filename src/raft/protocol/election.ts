@@ -121,7 +121,10 @@ export function onVote(context: StepContext, from: NodeId, vote: MessageOf<'vote
   if (vote.granted && vote.term === context.state.term) countVote(context, from);
 }
 
-/** Counts a candidate's vote for itself once that vote is durable. Otherwise, after a crash, it could vote for another node in the same term. */
+/**
+ * Counts a candidate's vote for itself, but only once that vote is durable. If it counted sooner, the node could win, crash, forget the vote, and
+ * then help elect a second leader in the same term.
+ */
 export function countOwnVoteWhenDurable(context: StepContext): void {
   const { role, durableWrite, config } = context.state;
   if (role.name === 'candidate' && durableWrite >= role.ownVoteWrite) countVote(context, config.id);

@@ -73,8 +73,11 @@ function storeEntries(context: StepContext, { prevLogIndex, entries }: MessageOf
 }
 
 /**
- * Acknowledges entries once they are durable. If the term is already durable, a heartbeat is acknowledged immediately, up to the last durable entry.
- * If heartbeats had to wait for entries to be written, slow follower disks would make the leader step down.
+ * Acknowledges entries once they are durable.
+ *
+ * A heartbeat is answered without waiting for pending entry writes, provided that the current term is already on disk. That response acknowledges
+ * only the entries that are durable so far. If heartbeat responses waited for the disk, slow followers would look unreachable and the leader would
+ * step down.
  */
 function accept(context: StepContext, to: NodeId, { entries, round }: MessageOf<'append-entries'>, matchIndex: number) {
   const { term, termWrite, durableWrite, durableIndex } = context.state;

@@ -104,9 +104,11 @@ function answerChange(context: StepContext): void {
 }
 
 /**
- * Whether the new voters have caught up to within one message of the end of the log. Under steady load they may never get that close, so they instead
- * catch up in ten rounds. Each round replicates the entries that were in the log when it began. If the last round takes longer than about one
- * election timeout, the new voters are too slow and the change is aborted (dissertation, section 4.2.1).
+ * Whether the new voters have caught up well enough to start voting. This is true as soon as their missing entries fit in one message.
+ *
+ * Under steady load they may never get that close, so their progress is also measured in rounds (dissertation, section 4.2.1). A round ends when they
+ * have all the entries that were in the log when it began. If the tenth round takes no more than about one election timeout, they count as caught up.
+ * If it takes longer, this function aborts the change.
  */
 function haveCaughtUp(context: StepContext, change: MembershipChange): boolean {
   const { state } = context;
@@ -145,7 +147,8 @@ export function giveUpSilentChange(context: StepContext): void {
   if (isJoint(latestConfiguration(state))) return;
   const isSilent = lagging(state, role.change).some((id) => progressOf(state, id).missedQuorumChecks > 0);
   const silentChecks = isSilent ? role.change.silentChecks + 1 : 0;
-  // The count is capped at 2, which means two or more checks.
+  // Count the quorum checks during the current catch-up round, as a measure of its duration. Stop at 2, because it only matters whether there was
+  // more than one.
   const roundChecks = Math.min(2, role.change.roundChecks + 1);
   if (silentChecks > mostSilentChecks) abandonChange(context, 'not-caught-up');
   else context.updateLeader({ change: { ...role.change, silentChecks, roundChecks } });

@@ -37,7 +37,10 @@ export type Message =
       /** The number of the leader's latest heartbeat round. The follower echoes it in its response. */
       readonly round: number;
     }
-  /** Entries up to `commitIndex` are committed. The receiver is known to have them and does not respond. */
+  /**
+   * Tells a follower that the entries up to `commitIndex` are committed. It is sent only to a follower that is known to have those entries, and gets
+   * no response.
+   */
   | { readonly kind: 'commit'; readonly term: number; readonly commitIndex: number }
   /** The sender's log is durable and matches the leader's up to `matchIndex`. */
   | { readonly kind: 'append-accepted'; readonly term: number; readonly matchIndex: number; readonly round: number }
@@ -89,7 +92,10 @@ export type Request =
       readonly type: 'broadcast';
       readonly payload: Uint8Array;
       readonly stamp: Stamp | null;
-      /** The leader's term, if the message was broadcast from `whileLeading`. The message is rejected unless this node is the leader in that term. */
+      /**
+       * If set, only the leader of this term may append the message, and any other node rejects it. Set for messages that are broadcast from
+       * `Raft.whileLeading`.
+       */
       readonly ofTerm?: number;
     }
   | { readonly type: 'open-session' }
@@ -108,8 +114,12 @@ export interface ClientResponse {
 }
 
 /**
- * The result of a request. `index` is the index of its log entry, and `position` is the position of its message. If the request has no entry or no
- * message, they refer to the most recent earlier one. A definite error means that the request did not and will never take effect.
+ * The result of a request.
+ *
+ * On success, `index` is the index of the request's log entry, and `position` is the position of its message. A request that adds no entry, such as a
+ * read, gets the index of the latest entry before it. Likewise, a request that delivers no message gets the position of the latest message before it.
+ *
+ * On failure, `definite` means that the request did not and will never take effect.
  */
 export type Answer =
   | { readonly ok: true; readonly index: number; readonly position: number }
@@ -119,14 +129,17 @@ export type AnswerCode =
   | 'no-leader'
   | 'not-leader'
   | 'leadership-lost'
-  /** Too many entries or messages are waiting. */
+  /** The leader has too many bytes of uncommitted entries, or this node's send queue to the leader is full. */
   | 'overloaded'
   /** A leadership transfer is in progress (`transferring`) or has failed (`transfer-failed`). */
   | 'transferring'
   | 'transfer-failed'
   | 'not-a-voter'
   | 'change-in-progress'
-  /** The leader has not yet committed an entry from its own term, so there may be another change that it does not know about. */
+  /**
+   * A membership change was rejected because the leader has not yet committed an entry from its own term. Until it has, an earlier leader's change
+   * may still be in progress without its knowledge.
+   */
   | 'leader-too-new'
   /** Another change replaced this one while its new members were catching up. */
   | 'change-replaced'
@@ -134,7 +147,10 @@ export type AnswerCode =
   | 'not-caught-up'
   /** The session was evicted to make room for others, or it never existed. */
   | 'session-expired'
-  /** The client has already acknowledged the response to this message, so the session has discarded it. */
+  /**
+   * The message is a retry of one whose response the client has already acknowledged. The session no longer remembers its position, and does not
+   * deliver it again.
+   */
   | 'already-acknowledged'
   | 'deposed';
 
@@ -187,7 +203,10 @@ export interface Stamp {
   readonly session: number;
   /** The message's sequence number within its session, assigned by the client starting at 1. */
   readonly sequence: number;
-  /** The client has received the responses to all messages up to this sequence number, so the session can discard them. */
+  /**
+   * The client has received the responses to all messages up to this sequence number and will not resend them. The session can therefore forget their
+   * positions.
+   */
   readonly acknowledged: number;
 }
 

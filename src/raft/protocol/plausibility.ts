@@ -24,7 +24,8 @@ export function isPlausible({ term, log }: State, message: Message): boolean {
       return message.matchIndex <= maxIndex;
     case 'install-snapshot': {
       const { index, term: snapshotTerm, position } = message.snapshot;
-      // A former leader that is still sending its snapshot uses term 0 in its messages, so also compare the snapshot's term with this node's term.
+      // A snapshot's term normally cannot exceed the message's term. However, a deposed leader that finishes sending a snapshot puts term 0 in its
+      // messages. So also accept a snapshot whose term is at most this node's own.
       return index <= maxIndex && snapshotTerm <= Math.max(message.term, term) && position <= index;
     }
     default:

@@ -54,8 +54,8 @@ export function appendAsLeader(context: StepContext, entries: readonly Entry[]):
 }
 
 /**
- * Sends every follower a heartbeat tagged with the current round number. Followers echo the number in their responses, and later heartbeats repeat
- * it.
+ * Sends every follower a heartbeat tagged with the current round number. Followers echo that number, so the leader can tell when a quorum has
+ * acknowledged the round. Later heartbeats carry the same number until a new round begins.
  */
 export function sendRound(context: StepContext): void {
   for (const peer of peersOf(context.state)) sendHeartbeat(context, peer);
@@ -87,7 +87,10 @@ function replicate(context: StepContext, peer: NodeId): void {
   if (mode.name === 'replicate' && mode.inflight === 0) sendCommitIndex(context, peer);
 }
 
-/** Sends the commit index to a follower, capped at the follower's match index. No response is needed. */
+/**
+ * Tells a follower the commit index, if the follower has not been told yet. The value is capped at the follower's match index, because the follower's
+ * later entries may differ from the leader's. The follower does not respond.
+ */
 function sendCommitIndex(context: StepContext, peer: NodeId): void {
   const { term, commitIndex } = context.state;
   const progress = progressOf(context.state, peer);
@@ -112,7 +115,8 @@ function sendEntries(context: StepContext, peer: NodeId, entries: readonly Entry
     round: leader.round,
   });
   const { mode } = progress;
-  // A follower does not commit beyond the last entry in this message, because its later entries may differ from the leader's.
+  // Track the commit index that the follower learns from this message. The follower caps it at the message's last entry, because any later entries in
+  // its log may differ from the leader's.
   const sentCommitIndex = Math.min(state.commitIndex, prevLogIndex + entries.length);
   if (mode.name === 'replicate') {
     // Optimistically advance `next` past these entries without waiting for a response, because the follower will probably accept them.
@@ -124,7 +128,10 @@ function sendEntries(context: StepContext, peer: NodeId, entries: readonly Entry
   }
 }
 
-/** Returns how much a message with these entries adds to `inflight`. A message with an oversized entry counts as more than 1. */
+/**
+ * Returns how many messages these entries count as toward a follower's in-flight limit: their total size divided by `maxBytesPerMessage`, rounded up.
+ * This is normally 1. It is more for an oversized entry, and 0 if there are no entries.
+ */
 function lengthOf({ config }: State, entries: readonly Entry[]): number {
   const bytes = entries.reduce((sum, entry) => sum + payloadBytesOf(entry), 0);
   return entries.length === 0 ? 0 : Math.max(1, Math.ceil(bytes / config.maxBytesPerMessage));

@@ -24,7 +24,10 @@ export function onRequests(context: StepContext, asked: readonly ClientRequest[]
   }
 }
 
-/** Whether the request is a message that only a specific term's leader may append (see `whileLeading`). A later leader must reject it. */
+/**
+ * Whether the request is a broadcast that is tied to one leader's term, as the broadcasts of `Raft.whileLeading` are. Only that leader may append it,
+ * so it is never forwarded, and a later leader rejects it.
+ */
 function isOfLeader({ request }: ClientRequest): boolean {
   return request.type === 'broadcast' && request.ofTerm !== undefined;
 }
@@ -53,7 +56,8 @@ export function onUnsent(context: StepContext, requestIds: readonly number[]): v
   const unsent = new Set(requestIds);
   const awaited = role.forwarded.filter((requestId) => unsent.has(requestId));
   context.updateFollower({ forwarded: role.forwarded.filter((requestId) => !unsent.has(requestId)) });
-  // The transport drops requests if the leader has been removed from the cluster or if too many messages are queued.
+  // Choose the error code from the reason for the drop. If the leader is still a member, its send queue was full (`overloaded`). Otherwise, it has
+  // been removed from the cluster (`no-leader`).
   const isMember = latestConfiguration(context.state).some(({ id }) => id === role.leader);
   refuse(
     context,
@@ -82,7 +86,10 @@ function forward(context: StepContext, leader: NodeId, asked: readonly ClientReq
   context.send(leader, { kind: 'forward', term, asked: together });
 }
 
-/** Whether the leader is being removed from the cluster. Such a leader accepts no new requests, and it may stop before it can reject them. */
+/**
+ * Whether the leader is being removed from the cluster. Followers do not forward requests to such a leader. It would only reject them, and it might
+ * shut down before it responds at all.
+ */
 function isLeaving(state: State, leader: NodeId): boolean {
   return leavingMembers(state).some(({ id }) => id === leader);
 }
@@ -185,8 +192,8 @@ function startTransfer(context: StepContext, requester: Requester, to: NodeId): 
 }
 
 /**
- * Tells the transfer target to start an election as soon as it has the entire log. The target can win even while other nodes are still hearing from
- * this leader, so this leader gives up its lease (dissertation, section 6.4.1).
+ * Tells the target of a leadership transfer to start an election, if the target has the entire log by now. This leader also gives up its read lease.
+ * The lease assumes that nodes refuse to vote while they hear from a leader, but in a transfer they vote anyway (dissertation, section 6.4.1).
  */
 export function tellWhenCaughtUp(context: StepContext, follower: NodeId): void {
   const { role, log, term } = context.state;

@@ -21,8 +21,8 @@ export function snapshotOf(state: State): SnapshotMeta | null {
 }
 
 /**
- * Whether any responsive follower is receiving a snapshot or will need one. If this node took a newer snapshot in the meantime, the follower might
- * have to start over.
+ * Whether any responsive follower is receiving a snapshot, or is so far behind that it would need one after the next compaction. This is a bad time
+ * to take a new snapshot, because the follower might have to start catching up all over again.
  */
 export function isCatchingUp(state: State): boolean {
   const { config, commitIndex } = state;
@@ -58,7 +58,10 @@ export function onInstallSnapshot(context: StepContext, from: NodeId, install: M
   if (!goesOnWithFormerLeader(context, from, snapshot)) takePiece(context, from, install);
 }
 
-/** The term that a former leader uses in its messages while it finishes sending a snapshot. It is lower than any real term. */
+/**
+ * The placeholder term in snapshot chunks from a former leader that is finishing a transfer. It is lower than any real term, so the follower does not
+ * mistake the sender for the current leader.
+ */
 const termOfNoLeader = 0;
 
 function isFromFormerLeader(
@@ -70,9 +73,11 @@ function isFromFormerLeader(
 }
 
 /**
- * After a leader change, a follower keeps receiving the former leader's snapshot. This is safe because a snapshot contains only committed entries.
- * The follower switches to the new leader's snapshot if that one is newer, or if the former leader sends nothing between two consecutive offers from
- * the new leader.
+ * Handles a snapshot chunk from a new leader while this follower is still receiving the former leader's snapshot. Returns true if the follower
+ * ignores the chunk and asks the former leader for more. This is safe because any snapshot contains only committed entries.
+ *
+ * The follower switches to the new leader's snapshot if that one is newer. It also switches if the old transfer has made no progress since the new
+ * leader's previous attempt.
  */
 function goesOnWithFormerLeader(context: StepContext, leader: NodeId, offered: SnapshotMeta): boolean {
   const { role, term } = context.state;
@@ -156,7 +161,8 @@ function lowestMatch(state: State): number {
 export function onSnapshotReceived(context: StepContext, snapshot: SnapshotMeta): void {
   const { state } = context;
   if (isNewer(state, snapshot)) context.update({ snapshot });
-  // A node that has become a candidate or leader keeps its log and its commit index.
+  // This node may have become a candidate or leader while the snapshot was being stored. If so, it does not install the snapshot, and its log and
+  // commit index stay as they are.
   if (state.role.name !== 'follower' && state.role.name !== 'pre-candidate') return;
   const { receiving } = state.role;
   if (receiving?.snapshot.index === snapshot.index) context.update({ role: { ...state.role, receiving: null } });

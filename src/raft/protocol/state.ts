@@ -20,7 +20,10 @@ export interface ProtocolConfig {
   readonly chunkBytes: number;
   /** The number of log entries to keep in memory after a snapshot has covered them, for followers that are slightly behind. */
   readonly keptEntries: number;
-  /** The number of log entries to keep in memory after a snapshot has covered them, if a responsive follower still needs them. */
+  /**
+   * The number of log entries to keep in memory after a snapshot has covered them, if a responsive follower has not received them yet. For such
+   * entries, this limit replaces `keptEntries` if it is higher.
+   */
   readonly keptForFollowers: number;
   /** The approximate size limit, in bytes, for log entries kept in memory after a snapshot has covered them. */
   readonly keptBytes: number;
@@ -29,8 +32,8 @@ export interface ProtocolConfig {
   /** Whether a node asks the others for a prevote before it starts an election (dissertation, section 9.6). */
   readonly preVote: boolean;
   /**
-   * Whether a leader steps down when a quorum stops responding (dissertation, section 6.2), and whether a node refuses to vote while it is hearing
-   * from a leader (dissertation, section 4.2.3).
+   * Enables two related rules. A leader steps down when a quorum stops responding (dissertation, section 6.2). A node ignores vote requests while it
+   * is hearing from a leader (dissertation, section 4.2.3).
    */
   readonly checkQuorum: boolean;
   /** The shortest election timeout that any node uses. */
@@ -51,7 +54,10 @@ export interface Progress {
   readonly mode: SendingMode;
   /** Whether the follower has responded since the last heartbeat. */
   readonly answeredHeartbeat: boolean;
-  /** The number of quorum checks since the follower's last response. Capped at 2. */
+  /**
+   * The number of quorum checks since the follower's last response. The leader runs one check per election timeout. The count stops at 2, at which
+   * point the follower is considered unresponsive.
+   */
   readonly missedQuorumChecks: number;
   readonly sentCommitIndex: number;
   /** The latest heartbeat round that this follower has acknowledged. */
@@ -86,8 +92,8 @@ export interface SnapshotReceiving {
   /** The number of snapshot bytes that this node has received. */
   readonly received: number;
   /**
-   * The value of `received` when a new leader last offered its own snapshot in place of this one from the former leader. If `received` has not grown
-   * by the next offer, this node switches to the new leader's snapshot.
+   * Detects a stalled transfer from a former leader. Each time the new leader tries to send its own snapshot, the current value of `received` is
+   * saved here. If `received` has not grown by the next attempt, this node switches to the new leader's snapshot.
    */
   readonly offered: number;
   /** Whether the entire snapshot has been received. It may not be durable yet. */
@@ -135,9 +141,15 @@ export interface MembershipChange {
   readonly rounds: number;
   /** The last log index at the start of the current catch-up round. The round ends when all new voters have reached this index. */
   readonly roundEnd: number;
-  /** The number of quorum checks since the current catch-up round began. Capped at 2. */
+  /**
+   * The duration of the current catch-up round, counted in quorum checks (one per election timeout). The count stops at 2. If the last allowed round
+   * reaches 2, the new voters are too slow and the change is abandoned.
+   */
   readonly roundChecks: number;
-  /** The number of consecutive quorum checks in which a new voter was unresponsive. */
+  /**
+   * The number of consecutive quorum checks (one per election timeout) in which a lagging new voter was unresponsive. The change is abandoned if this
+   * exceeds 10.
+   */
   readonly silentChecks: number;
 }
 
@@ -175,8 +187,8 @@ export type Role =
       /** The time at which the latest heartbeat round began. */
       readonly roundStartMs: number;
       /**
-       * The time at which the lease expires. Until then, the leader serves reads without contacting its followers. Null for the rest of the term once
-       * the leader has asked another node to start an election.
+       * The time at which the read lease expires. Until then, the leader serves reads without contacting its followers. A leadership transfer gives
+       * up the lease: once the target has been told to start an election, this stays null for the rest of the term.
        */
       readonly leaseUntilMs: number | null;
       readonly reads: readonly PendingRead[];
@@ -191,7 +203,10 @@ export type Leader = Extract<Role, { readonly name: 'leader' }>;
 /** A disk write that is not yet known to be durable. */
 export interface UnsyncedWrite {
   readonly write: number;
-  /** The index up to which the log will be durable once this write is. Truncating the log later lowers this index. */
+  /**
+   * The index of the last log entry at the time of this write. Once the write is durable, so is the log up to this index. If the log is truncated in
+   * the meantime, the index is lowered to match.
+   */
   readonly lastIndex: number;
 }
 

@@ -177,8 +177,10 @@ export function termAt(state: State, index: number): number {
 }
 
 /**
- * Returns the last index at which this log might match another node's log. The other log has term `term` at `index`, and the two are known to match
- * up to `agreed`. Terms never decrease within a log, so local entries with a higher term cannot match (fast backtracking, section 5.3).
+ * Returns the highest index at which this log might still match another node's log (fast backtracking, section 5.3).
+ *
+ * The other log's entry at `index` has term `term`, so none of its earlier entries has a higher term. The search therefore walks back from `index`
+ * and skips local entries with a higher term. It stops at `agreed`, up to which the logs are known to match.
  */
 export function lastPossibleMatch(state: State, index: number, term: number, agreed: number): number {
   let at = Math.min(index, state.log.last);

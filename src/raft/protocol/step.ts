@@ -93,7 +93,8 @@ export function recover(config: ProtocolConfig, durable: DurableState, nowMs: nu
     commitIndex: logStart.index,
     applied: { position: snapshot?.position ?? 0, sessions: snapshot?.sessions ?? [] },
     role: { name: 'follower', leader: null, forwarded: [], receiving: null },
-    // This node may have helped grant a lease before it restarted, so it must not vote for another leader for a while.
+    // With leases, act as if a leader had just been heard from, so that this node refuses to vote for the minimum election timeout. It may have
+    // acknowledged a heartbeat just before it restarted, and the leader's read lease relies on it not voting that soon.
     heardMs: config.leaseMs === null ? null : nowMs,
     lastWrite: 0,
     durableWrite: 0,
@@ -109,8 +110,9 @@ export function recover(config: ProtocolConfig, durable: DurableState, nowMs: nu
 }
 
 /**
- * Handles a message from another node. A higher term is adopted, with two exceptions: prevote messages, whose term has not begun yet, and vote
- * requests that arrive while this node is still hearing from a leader.
+ * Handles a message from another node. If the message has a higher term, this node first moves to that term. There are two exceptions:
+ * - Prevote messages carry a term that has not begun yet, so that term is not adopted.
+ * - Vote requests are ignored while this node is hearing from a leader, unless they are part of a leadership transfer.
  */
 function onMessage(context: StepContext, from: NodeId, message: Message): void {
   if (message.kind === 'request-prevote') {

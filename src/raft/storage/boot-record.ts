@@ -26,7 +26,10 @@ export interface Boot {
   readonly founders: Configuration;
   /** A random ID assigned when the directory was created. Peers use it to detect a node that has lost its directory. */
   readonly directoryId: number;
-  /** The random IDs of the node's most recent starts, ending with the current one. They distinguish the directory from its copies and backups. */
+  /**
+   * The random IDs of the node's most recent starts, ending with the current one. Each start generates a new ID. An older copy of the directory lacks
+   * the latest ID, which is how peers recognize it as a copy.
+   */
   readonly startIds: readonly number[];
   readonly cluster: KnownCluster;
 }
@@ -79,7 +82,10 @@ export async function countBoot(
   return { ...record, startIds, cluster: { logId, met: new Map(met) } };
 }
 
-/** Persists this node's updated knowledge of its cluster. `before` holds the files' previous contents. */
+/**
+ * Persists the cluster's log ID, and the directory ID and latest start of each member that this node has met. `before` is the state currently on
+ * disk. It is used to avoid rewriting the `boot` file if nothing in it has changed.
+ */
 export async function storeCluster(
   directory: Directory,
   owner: DirectoryOwner,

@@ -1,8 +1,10 @@
 import type { Checkpoint, LoggedWrite } from './groups.ts';
 
 /**
- * Determines which log segments a snapshot has made obsolete. For each segment, it tracks the index from which the log would still be complete if all
- * earlier segments were deleted. Once a snapshot reaches that index, the earlier segments are no longer needed.
+ * Determines which log segments can be deleted after a snapshot.
+ *
+ * For each segment, it tracks the first log index that can be recovered without any earlier segment. This is normally the segment's first entry. For
+ * example, if segment 3 starts at entry 500, a snapshot that includes entry 500 makes segments 1 and 2 obsolete.
  */
 export class Coverage {
   readonly #segments: { readonly number: number; knownFrom: number }[] = [];
@@ -12,11 +14,15 @@ export class Coverage {
     this.#segments.push({ number, knownFrom: lastIndex + 1 });
   }
 
-  /** Updates each segment's tracked index after a durable write that truncates or restarts the log. Other writes have no effect. */
+  /**
+   * Accounts for a durable write that truncates or resets the log. Such a write discards entries in earlier segments, which changes the snapshot
+   * index at which those segments can be deleted. Plain appends have no effect.
+   */
   note({ restartAfter, truncateFrom }: LoggedWrite): void {
     if (restartAfter === null && truncateFrom === null) return;
     for (const segment of this.#segments) {
-      // The log now restarts after `restartAfter`, so a snapshot up to that entry is enough to replace the earlier segments.
+      // This write discards the whole log and restarts it after the entry `restartAfter`. Once a snapshot includes that entry, the earlier segments
+      // are no longer needed.
       if (restartAfter !== null) segment.knownFrom = restartAfter.index;
       if (truncateFrom !== null) segment.knownFrom = Math.min(segment.knownFrom, truncateFrom);
     }

@@ -111,8 +111,8 @@ export class FileStorage implements Storage {
   }
 
   #inTurn<T>(context: string, job: () => Promise<T>, done: Callback<T>): void {
-    // Start the job from a promise created by the clock. Otherwise the simulator could advance virtual time while the job is awaiting promises that
-    // have already settled.
+    // Start the job from a promise created by the clock. The simulator tracks such promises, and lets the callbacks chained to them run before it
+    // advances virtual time. With a plain promise, time could jump ahead while the job was ready to continue.
     const begin = (): Promise<T> => this.#clock.promise<void>((resolve) => resolve()).then(job);
     if (!this.#closed) this.#work.inTurn(context, begin, done);
     else this.#clock.setTimer(0, () => done(failure(new ChaosError('closed', `${context}: the storage is closed`))));

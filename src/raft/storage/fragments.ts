@@ -62,7 +62,8 @@ function roomAt(offset: number): number {
 }
 
 function headerSum(bytes: Uint8Array, at: number, segment: number, offset: number): number {
-  // Distinct offsets within a segment yield distinct values, because multiplication by an odd number is invertible modulo 2^32.
+  // Mix the fragment's location into its checksum, so that a fragment in the wrong place fails the check. No two offsets in a segment produce the
+  // same value, because multiplication by an odd number is invertible modulo 2^32.
   const place = Math.imul(segment, 0x9e3779b1) ^ Math.imul(offset, 0x85ebca6b);
   return (checksum(bytes, at + 4, at + fragmentHeaderBytes) ^ place) >>> 0;
 }
@@ -86,7 +87,14 @@ export class FragmentReader {
     this.position = offset;
   }
 
-  /** Reads the next fragment. For an incomplete fragment, returns `cut` if its header is complete, and `torn` if not. */
+  /**
+   * Reads the next fragment and returns what it found:
+   * - `fragment`: a complete, valid fragment.
+   * - `cut`: a valid header, but the file ends inside the data.
+   * - `torn`: the file ends inside the header, or the rest of the sector is all zeros.
+   * - `damaged`: any other invalid bytes.
+   * - `end`: the end of the file.
+   */
   next(): 'fragment' | 'torn' | 'cut' | 'end' | 'damaged' {
     const { file } = this;
     this.start = this.position;

@@ -14,7 +14,10 @@ import type { LogStart } from '../protocol/state.ts';
 export interface Group {
   /** Whether this is the last group in its segment. If so, the log continues in the next segment, which already exists. */
   readonly seals: boolean;
-  /** The state of the log before this group. The first group in each segment has a checkpoint, so that earlier segments can be deleted. */
+  /**
+   * The term, vote and last log index just before this group. Only the first group in each segment has this checkpoint. It lets replay start at that
+   * segment once the earlier ones have been deleted.
+   */
   readonly checkpoint: Checkpoint | null;
   readonly writes: readonly LoggedWrite[];
 }

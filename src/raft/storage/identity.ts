@@ -8,17 +8,17 @@ import { identityFile, openedFile, sealedFile } from './file-format.ts';
 
 /** The contents of the `identity` file: random IDs that distinguish a directory from its copies, and the cluster's log from other logs. */
 export interface StoredIdentity {
-  /** The boot number that corresponds to the last ID in `startIds`. */
+  /** How many times the node had started when this file was written. The last ID in `startIds` belongs to that start. */
   readonly count: number;
   readonly startIds: readonly number[];
   readonly logId: number | null;
-  /** The most recent start that this node has seen of each member. */
+  /** For each member, the boot count and random ID of the latest start that this node has seen. */
   readonly metStarts: ReadonlyMap<NodeId, NodeStart>;
 }
 
 /**
- * The number of recent start IDs that this node keeps. Another member identifies the node by the last start ID that it saw. If that start is older
- * than all the retained ones, the member accepts the node without checking the ID.
+ * The number of recent start IDs that this node keeps. A peer checks that the last start ID it saw is in this list, because an older copy of the
+ * directory would lack it. If the node has restarted so often that the ID has dropped off the list, the peer skips the check.
  */
 const keptStarts = 100;
 
@@ -28,8 +28,10 @@ export function newId(random: Random): number {
 }
 
 /**
- * Returns the contents of the `identity` file for a new start, adding a random ID for that start. Programs that use version 1 of the peer protocol do
- * not write this file, so IDs for their starts are backfilled here. No other node has seen the backfilled IDs.
+ * Returns the contents of the `identity` file with a new random ID for this start, which is number `count`.
+ *
+ * The file may lag several starts behind, because releases that use version 1 of the peer protocol do not write it. Each missed start also gets a
+ * random ID. This is safe because no peer has recorded an ID for those starts.
  */
 export function identityOfStart(count: number, before: StoredIdentity | null, random: Random): StoredIdentity {
   const { startIds, ...known } = before ?? { count: 0, startIds: [], logId: null, metStarts: new Map() };

@@ -29,7 +29,10 @@ interface ReplayedSegment {
   readonly sealed: boolean;
 }
 
-/** Reassembles a group from its fragments. The buffers are small because an in-memory entry keeps its entire backing buffer alive. */
+/**
+ * The buffer in which a group is reassembled from its fragments. It is small because decoded entries are views into it, so a single retained entry
+ * keeps the whole buffer from being garbage collected.
+ */
 const groupWriter = new ByteWriter(64 * 1024);
 
 /**
@@ -40,7 +43,10 @@ export class LogReplay {
   image = new LogImage();
   readonly segments: ReplayedSegment[] = [];
   readonly coverage = new Coverage();
-  /** The number of the last group modulo 2^32, or null if unknown. */
+  /**
+   * The sequence number of the last group read so far, modulo 2^32. It is null before the first group if earlier segments have been deleted, because
+   * the numbering could then start anywhere.
+   */
   lastGroup: number | null = 0;
 
   add(number: number, path: string, file: Uint8Array): void {
@@ -122,7 +128,8 @@ export class LogReplay {
     if (segment.sealed && segment.tornBytes > 0) {
       throw logFile.damaged(segment.path, segment.end, 'has bytes after its last record');
     }
-    // The next segment is created ahead of time, so an empty segment may follow an unsealed one.
+    // A segment that is followed by another must normally be sealed, that is, end with a group marked as its last. The exception is an empty next
+    // segment, which is created ahead of time.
     const isReady = segment.last === null && segment.tornBytes === 0 && before?.last !== null;
     if (before !== undefined && !before.sealed && !isReady) {
       throw logFile.damaged(before.path, before.end, 'ends before the next segment begins');
@@ -224,7 +231,8 @@ export interface ResumedLog {
 }
 
 /**
- * Returns the numbers of the newest contiguous run of segments. Any older segments had been deleted, but may have reappeared after a power failure.
+ * Returns the segment numbers that make up the log: the highest one and all consecutive numbers below it. For example, segments 2, 5, 6 and 7 yield
+ * 5, 6 and 7. Segments before a gap had already been deleted, but a power failure can undo a deletion.
  */
 export function newestRun(names: readonly string[]): number[] {
   const numbers = segmentNumbers(names);
@@ -246,11 +254,12 @@ export async function readLog(directory: Directory, names: readonly string[]): P
 }
 
 /**
- * Makes the replayed log durable and opens it for writing.
- *
- * The last group may exist only in the page cache. After a failed sync, the kernel may even have marked it clean, so it is rewritten and synced.
- * Earlier groups are already durable. The file is truncated after the last group even if it appears to end there, because the previous run may have
- * truncated it without a successful sync.
+ * Makes the replayed log durable and opens it for writing. Only the end of the log needs attention, because every group but the last is already
+ * durable:
+ * - The last group is rewritten and synced, because it may exist only in the page cache. A sync alone is not enough: after a failed sync, the kernel
+ *   may have marked the unwritten pages clean.
+ * - The file is truncated after the last group, even if it seems to end there already. The previous run may have truncated it without making the
+ *   truncation durable.
  */
 export async function resumeLog(directory: Directory, { segments, lastGroup }: LogReplay): Promise<ResumedLog> {
   const nextGroup = ((lastGroup ?? 0) + 1) >>> 0;

@@ -65,7 +65,10 @@ export class SegmentedLog {
     for (const number of this.#coverage.dropBefore(index)) await this.#directory.remove(segmentNameOf(number));
   }
 
-  /** Stops accepting writes and reporting events. Operations already in progress continue, and `Work` still counts them. */
+  /**
+   * Stops accepting writes and reporting events. Disk operations that are already in progress run to completion, and the storage still waits for them
+   * before it closes.
+   */
   stop(): void {
     this.#stopped = true;
   }

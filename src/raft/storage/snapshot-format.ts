@@ -26,7 +26,10 @@ export const sumBytes = 4;
 /** The offset of the head in a snapshot file. The preceding bytes include the head's length. */
 const headLengthEnd = preambleBytes + 4 + sumBytes;
 
-/** Encodes everything in a snapshot file that precedes the chunks. The encoded length does not depend on `dataBytes`. */
+/**
+ * Encodes everything in a snapshot file that precedes the chunks. The encoded size is the same for any `dataBytes`, so a writer can reserve the space
+ * before it knows the data length.
+ */
 export function encodeHead({ snapshot, dataBytes, chunkBytes }: SnapshotHead): Uint8Array {
   const writer = new ByteWriter(1024);
   writePreamble(writer, snapshotFile);

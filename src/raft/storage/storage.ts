@@ -36,7 +36,9 @@ export interface SnapshotPiece {
 }
 
 export interface StorageEvents {
-  /** Reports that all writes up to and including this one are durable. The last write is always reported; others may be skipped. */
+  /**
+   * Reports that all writes up to and including this one are durable. Writes that are synced together produce a single call, for the last of them.
+   */
   durable(write: number): void;
   /** Reports that no further write will become durable, so the node must stop. */
   failed(error: ChaosError): void;

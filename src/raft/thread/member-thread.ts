@@ -22,8 +22,8 @@ import { PieceStreams } from './pieces.ts';
  */
 const viewEveryMs = 20;
 /**
- * How long the application's event loop may be blocked before this node gives up leadership, in milliseconds. The application may have work that only
- * runs on the leader.
+ * How long the application's event loop may be blocked before this node hands leadership to another node, in milliseconds. Work that runs only on the
+ * leader would otherwise be stalled for the whole cluster.
  */
 const longestSleepMs = 5000;
 
@@ -35,13 +35,13 @@ const streams = new PieceStreams(outbox);
 let lastStream = 0;
 
 /**
- * A proxy for the application, which runs in another thread. The application accepts all messages immediately and queues them until it can apply
- * them.
+ * The member thread's stand-in for the application. It forwards every delivered message to the application thread and never pushes back. The
+ * application thread queues the messages until it can apply them.
  */
 class RemoteApplication implements Application {
   readonly #restoring = new Map<number, () => void>();
   #position = 0;
-  /** The highest message position that this thread has returned to a caller of `apply`. */
+  /** The highest message position that this thread has reported in an answer to a request. */
   #answered = 0;
 
   answered(position: number): void {
@@ -54,7 +54,8 @@ class RemoteApplication implements Application {
     const indices = deliveries.map(({ index }) => index);
     const payloads = deliveries.map(({ payload }) => payload);
     const message = { type: 'deliver', position: first.position, indices, payloads } as const;
-    // If a caller of `apply` already knows its message's position, it is now waiting for the message itself, so send it without delay.
+    // Deliveries can normally wait a few milliseconds to be batched. But if a request has already been answered with a position that the application
+    // has not received, its caller is blocked on this delivery, so send it immediately.
     if (this.#answered > this.#position) outbox.add(message);
     else outbox.addCalmly(message);
     this.#position = first.position + deliveries.length - 1;
@@ -63,8 +64,8 @@ class RemoteApplication implements Application {
 
   /** Requests a snapshot from the application. The snapshot covers exactly the messages delivered so far. */
   snapshot(): AsyncIterable<Uint8Array> | null {
-    // The state machine loaded its state from its own disk. That state includes later messages, so it cannot serve as a snapshot at the current
-    // position.
+    // No snapshot is possible yet. The state machine was loaded from its own disk and already includes messages up to `storedPosition`. A snapshot
+    // would be labelled with the current, lower position, but contain those later messages.
     if (this.#position < storedPosition) return null;
     const stream = ++lastStream;
     outbox.add({ type: 'snapshot', stream });
@@ -93,8 +94,8 @@ class RemoteApplication implements Application {
 
 let viewTimer: NodeJS.Timeout | null = null;
 /**
- * Whether the last status sent to the application included the cluster's log id. After its first read, the application compares this id with the one
- * in its database.
+ * Whether the last status sent to the application thread included the cluster's log id. Until one has, a fresh status is sent ahead of every answer.
+ * The application needs the id as soon as its first read completes, to check that its database belongs to this cluster.
  */
 let hasShownLogId = false;
 

@@ -20,7 +20,10 @@ export type Method = 'start' | 'ask' | 'read' | 'backup' | 'transferLeadership' 
 /** A message from the application to its member thread. */
 export type ToMember =
   | PieceMessage
-  /** A batch of unstamped broadcasts. These are the most frequent calls, so many of them share one message. */
+  /**
+   * A batch of plain broadcasts, meaning those outside any session. They are the most frequent calls, so many of them share one message. The three
+   * arrays have one element per broadcast.
+   */
   | { readonly type: 'broadcast'; readonly calls: number[]; readonly timeoutsMs: number[]; payloads: Uint8Array[] }
   | { readonly type: 'call'; readonly call: number; readonly method: Method; readonly parameters: readonly unknown[] }
   /** The application has restored the snapshot sent on `stream`. */
@@ -36,7 +39,10 @@ export type ToApplication =
   | { readonly type: 'deliver'; readonly position: number; readonly indices: readonly number[]; payloads: Uint8Array[] }
   | { readonly type: 'restore'; readonly position: number; readonly stream: number }
   | { readonly type: 'snapshot'; readonly stream: number }
-  /** The places assigned to requests. `places` holds two numbers per call: the log index and the position. */
+  /**
+   * The results of successful requests. `calls` lists their call ids. `places` holds the log index and message position of each call, flattened as
+   * `[index, position, index, position, ...]`.
+   */
   | { readonly type: 'placed'; readonly calls: number[]; readonly places: number[] }
   | { readonly type: 'done'; readonly call: number; readonly result: unknown }
   | { readonly type: 'refused'; readonly call: number; readonly error: ErrorData }
@@ -48,7 +54,10 @@ export type ToApplication =
   | { readonly type: 'view'; readonly view: View }
   | { readonly type: 'are-you-awake' };
 
-/** A copy of the member's state for `status` and `metrics`, which cannot wait for the other thread. */
+/**
+ * A copy of the member's status and metrics, kept in the application thread. `Raft.status` and `Raft.metrics` are synchronous, so they read this copy
+ * instead of asking the member thread.
+ */
 export interface View {
   /** The node's status; null if the node is not running. */
   readonly status: ReturnType<MemberPort['status']> | null;

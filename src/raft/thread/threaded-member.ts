@@ -259,7 +259,8 @@ export class ThreadedMember implements MemberPort {
     const leftMs = Math.max(0, taken.endMs - nowMs(this.#clock));
     this.#application.applied(this.#received, leftMs).then(
       () => taken.resolve(place),
-      // The request is committed even though the application has not applied it, so the error must not claim that it had no effect.
+      // The request succeeded in the cluster, and only the wait for the application to catch up has failed. Mark the error as indefinite, so that the
+      // caller does not assume that the request had no effect.
       (error: RaftError) => taken.reject(error.indefinite()),
     );
   }

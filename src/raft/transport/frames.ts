@@ -18,13 +18,16 @@ export const oldestVersion = newestVersion - 1;
  *
  *   body length (u32) | body checksum (u32) | body: kind (u8), content
  *
- * The connecting node sends `hello`, waits for the first `pong`, and then sends messages. It also sends a `ping` every 250 ms. The accepting node
- * only replies. It answers each `hello` and `ping` with a `pong`, which carries the members' directory ids, or it sends `refused` and closes the
- * connection. Missing replies indicate a dead connection.
+ * A connection carries messages in one direction only:
+ * 1. The connecting node sends `hello`, which sets the protocol version for the whole connection.
+ * 2. The accepting node replies with `understands`, which names the newest version it supports. If the `hello` was too new, the connecting node
+ *    reconnects with an older version. Version 1 programs never send `understands`; they just close the connection.
+ * 3. The accepting node either sends `pong`, or sends `refused` and closes the connection. A `pong` carries the members' directory ids.
+ * 4. After the first `pong`, the connecting node sends messages.
  *
- * The version in `hello` applies to the whole connection. The first reply is `understands`, even if the version is too new for the accepting node. In
- * that case, the connecting node sends a new `hello` with an older version. `hello` and `understands` must start with the same fields in all
- * versions. Version 1 programs close the connection instead of sending `understands`.
+ * The connecting node also sends a `ping` every 250 ms, and each one is answered with a `pong`. Missing replies indicate a dead connection.
+ *
+ * For version negotiation to work, `hello` and `understands` must start with the same fields in all versions.
  */
 export type Frame =
   | ({ readonly kind: 'hello'; readonly version: number } & Greeting)
@@ -51,7 +54,8 @@ const u32: Codec<number> = {
 
 const toDirectoryId = optional(u53);
 /**
- * The message codec for protocol version 1, which has no `beginning` log entry. A version 1 node is sent a no-op instead, which has the same effect.
+ * The message codec for protocol version 1. That version lacks the `beginning` entry, which comes first in a log and carries the log id. The entry is
+ * sent as a no-op instead, which has the same effect on a version 1 node.
  */
 const withoutBeginning: Codec<Message> = {
   ...message,
@@ -174,7 +178,7 @@ export class FrameReader {
     return decodeFrame(bytes, 0, length, this.version);
   }
 
-  /** Moves the remaining bytes of the current piece into `#begun`, stopping once `#begun` holds `length` bytes. */
+  /** Appends bytes from the current piece to the buffered partial frame, until the buffer holds `length` bytes or the piece is used up. */
   #keepRest(length: number): void {
     const rest = this.#piece.subarray(this.#at, this.#at + length - this.#begunBytes);
     const bytes = this.#begunBytes + rest.length;
@@ -196,7 +200,8 @@ export class FrameReader {
 }
 
 /**
- * The maximum ratio of a frame's buffer size to the bytes received so far. This keeps a frame with a bogus length from causing a large allocation.
+ * The buffer for a partial frame is at most this many times as large as the bytes received so far. A peer therefore cannot cause a large allocation
+ * just by sending a header with a bogus length.
  */
 const mostRoom = 8;
 

@@ -34,8 +34,8 @@ export const outageMs = 5000;
 
 export interface LinkTimeouts {
   /**
-   * The timeout for connecting to a peer, excluding name resolution. It is short because the kernel backs off when retransmitting lost packets,
-   * whereas a new connection starts without backoff.
+   * The timeout for connecting to a peer, excluding name resolution. It is short because TCP waits longer and longer between retransmissions. After
+   * an outage, a fresh attempt gets through sooner than one that has been backing off.
    */
   readonly connectMs: number;
   /** How long a connection may go without a reply before it is closed. */
@@ -50,7 +50,10 @@ export function linkTimeouts([shortestMs, longestMs]: Timing['electionTimeoutMs'
     silenceMs: Math.min(maxMs, Math.max(1000, shortestMs)),
   };
 }
-/** How long after a greeting this node refuses delayed greetings from earlier starts of the same node, in milliseconds. */
+/**
+ * After a greeting from a node, greetings from that node with a lower boot count are refused for this many milliseconds. They are probably delayed
+ * greetings from before the node restarted.
+ */
 export const earlierLifeMs = 5000;
 /** The time allowed for sending queued messages to a peer that was removed from the cluster, in milliseconds. */
 export const farewellTimeoutMs = 2000;

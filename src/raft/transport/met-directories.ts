@@ -21,15 +21,17 @@ export interface DirectoryMemory extends Partial<KnownCluster> {
 type Identity = Omit<Greeting, keyof Introduction>;
 
 /**
- * Identifies members by their directory, start and log ids. This detects three cases:
- * - A member with a new directory has lost its votes and log entries, or belongs to another cluster.
- * - A directory with no record of its node's latest start is a copy or an old backup. It lacks the promises that the node has made since.
- * - Two clusters may use the same names and addresses, but their logs have different ids.
+ * Checks that a peer is the same node as before, with its data intact. It uses three kinds of random id:
+ * - The directory id is created with a node's data directory. If it changes, the node has lost its votes and log entries, or belongs to another
+ *   cluster.
+ * - A start id is created each time a node starts. A directory that lacks the node's latest start id is a copy or an old backup. It is missing the
+ *   votes and entries stored since.
+ * - The log id is created with a cluster's log. It distinguishes two clusters that use the same names and addresses.
  *
- * Such nodes are refused permanently, because a majority could otherwise lose acknowledged messages.
+ * A node that fails a check is refused permanently, because a majority that included it could lose acknowledged messages.
  *
- * The ids also distinguish members from outsiders. A node sends its id only to members' addresses, and members share it only with each other. A
- * greeting that contains the receiver's id must therefore come from a member, or from someone eavesdropping on member traffic.
+ * A directory id also serves as a shared secret. A node sends its own only to members' addresses, and members pass it on only to each other. A
+ * greeting that contains the receiver's directory id must therefore come from a member, or from someone eavesdropping on member traffic.
  */
 export class MetDirectories {
   readonly #memory: DirectoryMemory;
@@ -37,7 +39,10 @@ export class MetDirectories {
   readonly #boot: number;
   readonly #startIds: readonly number[];
   #cluster: KnownCluster;
-  /** Unverified directory ids claimed by nodes that this node has not met. Each id is used only in greetings to the node that claimed it. */
+  /**
+   * The directory ids that unfamiliar nodes have claimed for themselves, which are not verified yet. This node only echoes each id back in its
+   * greetings to the claimant. That proves to the claimant that this node is a member.
+   */
   readonly #claimed = new Map<NodeId, number>();
 
   constructor(memory: DirectoryMemory, boot: number) {
@@ -98,7 +103,10 @@ export class MetDirectories {
     return null;
   }
 
-  /** Returns a refusal if the other node is bound to a different log than this node. `logId` is null if the other node is not bound to a log yet. */
+  /**
+   * Returns a refusal if the other node's log id differs from this node's, which means that it belongs to another cluster. If either node does not
+   * know its log id yet, there is no refusal.
+   */
   refusalOfLog({ from, logId }: Pick<Greeting, 'from' | 'logId'>): Refusal | null {
     if (logId === null || this.logId === null || logId === this.logId) return null;
     const who = `${shownName(from)} of another cluster with the same names, whose log has another beginning: keep one of them, and let the nodes of the other join it under new names`;
@@ -180,8 +188,9 @@ export class MetDirectories {
 }
 
 /**
- * Whether `start` is consistent with a node that has started `boot` times and whose most recent start ids are `startIds`. A start too old to appear
- * in `startIds` is accepted without checking its id.
+ * Whether a node's directory includes the start that a peer remembers (`start`). If not, the directory is a copy or an old backup. `boot` is the
+ * directory's boot count, and `startIds` holds the ids of its most recent starts. A start that is too old to be in `startIds` cannot be checked and
+ * is accepted.
  */
 function mayKnow(boot: number, startIds: readonly number[], start: NodeStart | null): boolean {
   if (start === null || startIds.length === 0) return boot >= (start?.count ?? 0);

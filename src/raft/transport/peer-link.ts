@@ -55,7 +55,8 @@ export class PeerLink {
   #connection: Connection | null = null;
   #version = newestVersion;
   /**
-   * Whether the greeting is still unanswered. If the peer closes the connection in this state, it might only understand a different protocol version.
+   * Whether the greeting is still unanswered. A version 1 peer rejects a newer greeting by closing the connection without a reply. So if the
+   * connection closes in this state, the next attempt uses the other protocol version.
    */
   #isUnanswered = false;
   #phase: 'waiting' | 'connecting' | 'greeting' | 'open' | 'stopped' = 'waiting';
@@ -65,7 +66,10 @@ export class PeerLink {
   #flushIsDue = false;
   /** The callback passed to `leave`, called once the link has stopped. While it is set, the link accepts no more frames. */
   #left: (() => void) | null = null;
-  /** Whether the peer has refused this node or presented the wrong certificate since it last accepted a greeting. */
+  /**
+   * Whether the peer has refused this node or presented the wrong certificate. Cleared when the peer accepts a greeting. While it is set, the
+   * reconnect delay may grow to a higher limit.
+   */
   #refused = false;
   #delayMs = reconnectDelayMs;
   #retry: Timer | null = null;
@@ -125,7 +129,10 @@ export class PeerLink {
     else if (place < 0) this.#connection?.close();
   }
 
-  /** Sends this node's updated greeting if the peer has not answered the previous one. */
+  /**
+   * Reconnects immediately in order to send an updated greeting, for example after this node has learned the peer's directory id. A connection whose
+   * greeting is still unanswered is dropped. An open connection is left alone.
+   */
   greetAgain(): void {
     if (this.#phase === 'greeting') {
       const connection = this.#connection;
@@ -305,7 +312,8 @@ export class PeerLink {
     if (this.#phase !== 'open' || connection === null) return;
     while (this.#waiting.length > 0) connection.write(...this.#waiting.splice(0, framesPerWrite));
     this.#waitingBytes = 0;
-    // After `leave`, the link stops here. Frames already written are still sent before the connection closes.
+    // If the link is shutting down (see `leave`), these were its last frames, so stop it. Closing the connection does not discard frames that have
+    // already been written.
     if (this.#left !== null) this.stop();
   }
 

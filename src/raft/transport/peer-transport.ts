@@ -218,8 +218,8 @@ export class PeerTransport implements Transport {
   }
 
   /**
-   * Finds the host with the most connections that have not sent a greeting, and closes the oldest of them. Outsiders therefore cannot lock members
-   * out, because members send their greeting immediately and connect from other hosts.
+   * Closes one connection when too many have not sent a greeting yet. It picks the host with the most such connections and closes that host's oldest
+   * one. A connection flood from an outsider therefore displaces the outsider's own connections, not those of members on other hosts.
    */
   #closeStranger(): void {
     const byHost = new Map<string, InboundConnection[]>();
@@ -261,15 +261,16 @@ export class PeerTransport implements Transport {
     const link = this.#links.get(from);
     const wasNewer = link?.isOpen === true && connection.version < link.version;
     if (wasNewer || (greeting.startIds.length === 0 && this.#directories.hasMetStart(from, boot))) {
-      // The other node understands a newer protocol version, but fell back to an older one after a connection broke. Its next greeting will use the
-      // newer version again.
+      // This node has seen the sender use a newer protocol version than the one in this greeting. The sender fell back by mistake, because it took a
+      // broken connection for a rejected version. Close the connection without replying, which makes the sender switch back to the newer version.
       connection.close();
       return null;
     }
     const isProved = this.#directories.isProved(greeting);
     if (!isProved && this.#roster.isPeer(from)) {
-      // This greeting could have come from an outsider, so send the claimed directory id to the member's known address. A genuine member will then
-      // echo this node's id in its next greeting, which proves its membership.
+      // The sender uses a member's name, but could be an impostor, because its greeting lacks this node's directory id. Close the connection and
+      // greet the member at its known address instead. That greeting reveals this node's directory id, so only the genuine member can include it in
+      // its next attempt.
       connection.close();
       if (this.#directories.noteClaim(from, directoryId)) this.#links.get(from)?.greetAgain();
       return null;
@@ -292,7 +293,10 @@ export class PeerTransport implements Transport {
     return null;
   }
 
-  /** Accepts a member only after its directory id is durable. The member may start sending messages before its latest start has been stored. */
+  /**
+   * Lets a node start sending messages. If it is a member that this node has never met, its directory id is made durable first. For a known member,
+   * the connection is accepted immediately, and the member's latest start id is stored in the background.
+   */
   #acceptOnceMet({ from, boot, directoryId, startIds }: Greeting, connection: InboundConnection): void {
     const id = startIds.at(-1);
     const start = id === undefined ? null : { count: boot, id };
@@ -317,8 +321,9 @@ export class PeerTransport implements Transport {
   }
 
   /**
-   * Handles a reply to this node's greeting or ping. The reply is authentic because it came from the node's known address. It carries the other
-   * members' directory ids, which lets those members prove their identity to this node.
+   * Handles a peer's reply to this node's greeting or ping. The reply is trusted, because this node dialled the peer's known address. It lists the
+   * directory ids of the peer and of the members that the peer has met. This node records the new ones, so that it can recognize those members when
+   * they connect.
    */
   #onAnswered(from: NodeId, { directoryId, ofOthers }: KnownDirectories): Refusal | null {
     const refusal = this.#directories.refusalOf(from, directoryId);
@@ -333,8 +338,11 @@ export class PeerTransport implements Transport {
   }
 
   /**
-   * Replaces remembered directory ids that conflict with those reported by another node. Called when that node has a log and this node does not.
-   * Without the correction, this node might help a member that has lost its directory start a second log.
+   * Overwrites the directory ids that this node remembers with those reported by another node, wherever they differ. Called only if the other node
+   * has committed entries and this node has not, so the other node's record is more reliable.
+   *
+   * This node may have first met a member after that member lost its directory. Without the correction, the two could form a majority and start a
+   * second log.
    */
   #learn(ofOthers: ReadonlyMap<NodeId, number>): void {
     const wrong = [...ofOthers].filter(([id, theirs]) => this.#directories.refusalOf(id, theirs) !== null);

@@ -26,7 +26,10 @@ export interface Greeting extends Introduction {
   readonly toDirectoryId: number | null;
   /** The random ids of the sender's most recent starts. The last id belongs to the current start, which is number `boot`. */
   readonly startIds: readonly number[];
-  /** The receiver's latest start, as known to the sender; null if the sender has not met the receiver. */
+  /**
+   * The boot count and random id of the receiver's latest start, as the sender remembers it. The receiver uses it to detect that it is running on an
+   * old copy of its directory. Null if the sender has not met the receiver.
+   */
   readonly toStart: NodeStart | null;
   /** The cluster's log id; null until the sender has committed an entry. */
   readonly logId: number | null;
@@ -37,18 +40,21 @@ export type Self = Omit<Introduction, 'to' | 'configurationIndex'>;
 
 interface Known {
   readonly introduction: Introduction;
-  /** Whether the introduction is proven to come from a member. See `MetDirectories`. */
+  /**
+   * Whether the sender has proven that it is a member, either by knowing this node's directory id or by having the directory id that this node
+   * remembers for it. See `MetDirectories`.
+   */
   readonly isProved: boolean;
   /** When the introduction was received. */
   readonly atMs: number;
 }
 
 /**
- * Decides which nodes are accepted:
- * - Members of the latest configuration.
- * - Nodes that know a newer configuration, because they may be members of it. Their greeting must be proven to come from a member. This lets a node
- *   that was down during a membership change accept the new members.
- * - While this node is waiting to join a cluster, the nodes listed in its `peers`, or any node if `peers` lists only this node.
+ * Decides which nodes may connect to this node:
+ * - Members of the latest configuration that this node knows.
+ * - Nodes that report a newer configuration and can prove that they are members (see `MetDirectories`). This node may have been down while they were
+ *   added.
+ * - While this node is waiting to join a cluster, the nodes listed in its `peers` setting. If that setting lists no other node, any node may connect.
  */
 export class Roster {
   readonly #self: Self;
@@ -58,8 +64,8 @@ export class Roster {
   #configurationIndex: number | null = null;
   #peers: ReadonlyMap<NodeId, string> = new Map();
   /**
-   * Whether this node's address differs from the one in the log. If so, the node has either been moved or is a copy that must not connect to the
-   * original cluster. In both cases, the addresses in `peers` override those in the log.
+   * Whether this node's address differs from the one recorded for it in the log. If so, the addresses in the `peers` setting replace those in the
+   * log. The node has either been moved or been started from a copy, and a copy must not connect to the original cluster at the old addresses.
    */
   #hasMoved = false;
   /** The latest introduction from each accepted node, oldest first. */
@@ -100,8 +106,8 @@ export class Roster {
     const { from, boot } = introduction;
     if (!this.#mayBeHeard({ introduction, isProved })) return unknownNode(from);
     const known = this.#introduced.get(from);
-    // A greeting with a lower start count is refused only temporarily, because the greeting with the higher count may have come from a different
-    // program.
+    // A greeting with a lower boot count than the previous one was probably delayed from before a restart. Refuse it, but only for a few seconds. The
+    // higher count may have come from some other process using the node's name, which must not lock the real node out forever.
     if (known !== undefined && known.introduction.boot > boot && nowMs - known.atMs < earlierLifeMs) {
       return { code: 'earlier-life', who: `an earlier life of ${shownName(from)}` };
     }

@@ -11,9 +11,11 @@ export interface Transport {
    */
   setPeers(peers: readonly Peer[], configurationIndex: number | null): void;
   /**
-   * Permanently binds this node to the cluster's log once it has committed entries. From then on, the node refuses nodes with a different log.
-   * `logId` is the id in the log's first entry, or null if the log no longer contains that entry. In that case, the leader's log id is used. Returns
-   * whether the log id is now known.
+   * Permanently records the id of the cluster's log. From then on, this node refuses nodes with a different log id. Call this once the node has
+   * committed entries.
+   *
+   * `logId` is the id stored in the log's first entry. Pass null if that entry has been compacted, in which case the id announced by `leader` is
+   * used. Returns whether the log id is now known.
    */
   joinLog(logId: number | null, leader: NodeId | null): boolean;
   /** Sends a message, or drops it if the other node is neither a peer nor connected to this one. */
@@ -33,7 +35,10 @@ export interface TransportEvents {
   sent(to: NodeId, message: Message, id: string): void;
   /** Reports that a message was not sent, because the peer is unknown or its queue is full. */
   dropped(to: NodeId, message: Message, id: string): void;
-  /** Reports a notice for the operator, for example that a peer was refused. `count` is the number of events that the notice covers. */
+  /**
+   * Reports a notice for the operator, for example that a peer was refused. Repeats may be combined into one notice, and `count` says how many times
+   * the event occurred.
+   */
   noticed(what: string, code: NoticeCode, count: number): void;
 }
 

@@ -33,8 +33,9 @@ interface Issue {
 const label = 'raft-chaos';
 
 /**
- * Opens an issue for each of a night's failures, or updates the existing issue with the same fingerprint. Issues closed as completed are reopened.
- * Issues are never closed automatically, because only a person can tell whether a failure is fixed. `page` is the URL of the night's page.
+ * Opens a GitHub issue for each of a night's failures. If the same failure (identified by its fingerprint) already has an issue, that issue is
+ * updated instead, and reopened if it was closed as completed. Issues are never closed automatically, because only a person can tell whether a
+ * failure is fixed. `page` is the URL of the night's page.
  */
 export async function reportFailures(
   night: Night,
@@ -73,7 +74,10 @@ async function issuesOf(repository: Repository): Promise<readonly Issue[]> {
   }
 }
 
-/** Returns a hidden HTML comment that identifies the failure. The fingerprint is encoded so that it cannot terminate the comment. */
+/**
+ * Returns the hidden HTML comment by which later nights find a failure's issue. It contains the failure's fingerprint, URL-encoded so that a `-->` in
+ * it cannot end the comment early.
+ */
 function markOf({ fingerprint }: FailureGroup): string {
   return `<!-- raft-chaos: ${encodeURIComponent(fingerprint)} -->`;
 }

@@ -68,7 +68,10 @@ function aboutSection({ machines, versions, command }: Night): Html {
 /** The maximum number of reports linked from one table cell. The worst verdicts come first. */
 const mostReports = 10;
 
-/** All tested combinations, with one table for each backend. A table without failures is collapsed. */
+/**
+ * Renders the test matrix, with one table per backend. A row is a system, workload and cluster size, and a column is a nemesis. A table is collapsed
+ * if all of its runs were valid.
+ */
 function matrixSection({ tests, untried }: Night): Part {
   if (tests.length + untried.length === 0) return null;
   const backends = [

@@ -34,7 +34,10 @@ export function shortCommit(commit: string): string {
   return commit.slice(0, 10);
 }
 
-/** Formats run counts, omitting any that are zero. For example: `412 valid, 7 INVALID, 3 disturbed`. */
+/**
+ * Formats run counts, omitting any that are zero. For example: `412 valid, 7 INVALID, 3 disturbed`. A disturbed run is one that could not be judged
+ * for reasons outside the system under test.
+ */
 export function countsInWords({ valid, invalid, disturbed }: RunCounts): string {
   const parts = [
     { count: valid, word: 'valid' },

@@ -96,7 +96,8 @@ function anomalies(results: Two<Results | null>): readonly Row[] {
 }
 
 /**
- * Returns the comparison rows for the operation success rate, overall and during each kind of fault, and for the recovery time after the last fault.
+ * Returns the table rows that compare two runs' availability: the overall success rate, the success rate during each kind of fault, and the time to
+ * recover after the last fault.
  */
 function successes(results: Two<Results | null>): readonly Row[] {
   const tallies = both(results, (each) => {

@@ -116,7 +116,10 @@ function nightsIn(directory: string): ListedNights {
   }
 }
 
-/** Returns the URL of a night's page, or null if the night's folder was deleted. The history of nights outlives their folders. */
+/**
+ * Returns the URL of a night's page, or null if the night's folder was deleted. Such a night is still listed, because the record of past nights is
+ * stored separately.
+ */
 function pageOf({ id }: PastNight, directory: string): string | null {
   const path = `${id}/${nightFiles.page}`;
   return fileIn(directory, path) === null ? null : addressOf(`nights/${path}`);

@@ -10,7 +10,10 @@ const mostOperations = 8;
 /** The number of earlier writes that are shown to explain a read. */
 const mostRelated = 6;
 
-/** Finds the anomaly that the story explains, along with its operations. Returns null if the run has no anomaly. */
+/**
+ * Chooses the subject of the report's story, which is the step-by-step account of how an anomaly came about. Returns the run's first anomaly with its
+ * operations and time range, or null if the run has no anomaly.
+ */
 export function focusOf({ results, operations }: RunData): Focus | null {
   const [anomaly] = results.anomalies;
   if (results.valid !== false || anomaly === undefined) return null;
@@ -38,8 +41,8 @@ export function focusOf({ results, operations }: RunData): Focus | null {
 }
 
 /**
- * Returns the most recent writes to an anomaly's key, which explain its reads. If the anomaly already cites writes, the result is limited to writes
- * whose values those reads returned.
+ * Returns the most recent writes to an anomaly's key that the anomaly does not cite itself. They show where the values in its reads came from. If the
+ * anomaly already cites writes, another write is added only if a cited read returned its value.
  */
 function relatedWrites({ details }: Anomaly, all: readonly Pair[], cited: readonly Pair[]): Pair[] {
   const key = details?.['key'] ?? cited.find(({ invocation }) => invocation.key !== undefined)?.invocation.key;

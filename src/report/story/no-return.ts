@@ -2,7 +2,10 @@ import type { Continuations, NoReturn } from '../../controller/shrink/no-return.
 import type { StoryStep } from '../../system/story.ts';
 import { formatTime } from '../format.ts';
 
-/** An event counts as decisive if it raises the failure probability by at least this much. A smaller increase could be due to chance. */
+/**
+ * The failure rate is measured by rerunning the simulation with different randomness from a given moment on. A millisecond counts as decisive if the
+ * rate just after it is higher than the rate just before it by at least this much. A smaller increase could be due to chance.
+ */
 const decisiveShare = 0.3;
 
 /** Whether a single event made the failure inevitable. If not, the failure became more likely gradually. */
@@ -24,8 +27,8 @@ function shareOf({ failed, count }: Continuations): string {
 }
 
 /**
- * Returns the story step that made the failure inevitable. If several steps fall in the decisive millisecond, the most important one is chosen.
- * Returns null if none of them is important, or if no single step was decisive.
+ * Returns the story step that made the failure inevitable. This is the most important step in the millisecond before the point of no return. Returns
+ * null if that millisecond contains only minor steps (weight above 3), or if the failure became likely gradually rather than at one moment.
  */
 export function decisiveStep(steps: readonly StoryStep[], noReturn: NoReturn): StoryStep | null {
   const { after, before } = noReturn;
@@ -36,8 +39,8 @@ export function decisiveStep(steps: readonly StoryStep[], noReturn: NoReturn): S
 }
 
 /**
- * Returns the index of the first step after the point of no return. Returns -1 if no single event was decisive, because the story does not show the
- * point in that case.
+ * Returns the index of the first step after the point of no return, which is where the story draws a dividing line. Returns -1 if there is no line to
+ * draw, because the failure was inevitable from the start or became likely only gradually.
  */
 export function firstAfter(steps: readonly StoryStep[], noReturn: NoReturn): number {
   const { after, before } = noReturn;

@@ -24,8 +24,8 @@ export async function readSteps(folder: string, run: RunData, focus: Focus): Pro
   if (traces.nodes.length === 0) return null;
   const isExact = options.backend === 'sim';
   const storyteller = new Storyteller(focus, (tell) => observer.explain(focus, machinesOf(options), isExact, tell));
-  // Client operations are processed with this delay because their responses are compared with node state. Without it, a node with a slow clock would
-  // appear to change state too late.
+  // Real nodes' clocks differ slightly, so process each history event only after the trace lines of the following `delayNs`. Responses are checked
+  // against the nodes' traced state. Without the delay, a correct response could seem to come before the state change that justifies it.
   const delayNs = isExact ? 0 : clockErrorNs;
   const others = tellingsOf(run, focus, storyteller);
   for (;;) {
@@ -79,8 +79,9 @@ function isCrash(value: unknown): value is NodeCrashValue {
 export const mostSteps = 60;
 
 /**
- * Chooses the steps to show. If there are too many, the most important and most recent are kept. The story starts with the last leader election
- * before the anomaly, or with an older entry if the anomaly concerns one.
+ * Chooses the steps that the story shows. It starts at the last leader election before the anomaly. Earlier steps are included only if the anomaly is
+ * about them or they start a fault that is still active. If there are too many steps, the most important ones are kept, with ties going to the most
+ * recent.
  */
 export function chooseSteps(all: readonly StoryStep[], focus: Focus): Story {
   const beginNs = beginningOf(all, focus);
@@ -100,8 +101,8 @@ function messagesIn(steps: readonly StoryStep[]): number {
 }
 
 /**
- * Returns the story's start time, which is when the last leader before the anomaly became a candidate. If the anomaly is a protocol rule violation,
- * the previous leader is used instead.
+ * Returns the time at which the story starts: the beginning of the last successful election before the anomaly. If the anomaly is a protocol rule
+ * violation, the story goes back one more successful election.
  */
 function beginningOf(all: readonly StoryStep[], { fromNs, rule }: Focus): number {
   const elected = all.filter(({ election, timeNs }) => election === 'won' && timeNs <= fromNs);

@@ -75,7 +75,8 @@ function leftOutInWords({ messages, others }: Story['leftOut']): string {
 
 function diagramSteps(steps: readonly StoryStep[], nodes: readonly string[]): DiagramStep[] {
   return steps.map((step, at) => {
-    // Some fault steps, such as a leadership transfer, list no nodes. In that case, look for node names in the step's description.
+    // Find the nodes on whose lifelines the step is drawn. Some fault steps, such as a leadership transfer, list no nodes, so fall back to the node
+    // names in the step's description.
     const concerned = step.nodes.length > 0 ? step.nodes : step.words.split(/[\s,;]+/);
     const [first = 0, ...others] = concerned.map((name) => nodes.indexOf(name)).filter((place) => place >= 0);
     const from = step.from === undefined ? -1 : nodes.indexOf(step.from);
@@ -93,7 +94,10 @@ function diagramSteps(steps: readonly StoryStep[], nodes: readonly string[]): Di
 
 const kindsOfDiagram = { event: 'choice', message: 'deliver', lost: 'drop', crash: 'crash', start: 'recover' } as const;
 
-/** Returns the diagram row in which a message's arrow starts. If no step matches the send time, the arrow starts between two rows. */
+/**
+ * Returns the diagram row at which a message's arrow starts, based on when the message was sent. Each step has one row. A message sent between two
+ * steps gets a fractional row, such as 2.5.
+ */
 function sentIn(steps: readonly StoryStep[], { sentNs, timeNs }: StoryStep, at: number): number {
   if (sentNs === undefined || sentNs === timeNs) return at;
   const last = steps.findLastIndex((step) => step.timeNs <= sentNs);

@@ -20,7 +20,8 @@ export const keyValue: SequentialModel<string, RegisterAction> = {
   summary:
     'a value with get, put (or set), delete (or del) and cas (its value is [from, to]), by key; nothing at first',
   functions: Object.values(names).flat(),
-  // Knossos treats a read of nil as unknown, but only for its registers. Here, nil means that the key has no value.
+  // A read of nil means that the key has no value. This holds even for Knossos histories, because Knossos treats nil as an unknown result only in its
+  // register models.
   semantics: { nilRead: 'absent' },
   initial: (semantics) => casRegister.initial({ ...semantics, initial: withoutEmpty(semantics.initial) }),
   action,

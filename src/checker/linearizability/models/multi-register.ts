@@ -11,8 +11,8 @@ export type MultiRegisterAction = readonly {
 }[];
 
 /**
- * The register values. `others` is the default value, or null while it is unknown. `known` holds the registers whose value differs from the default,
- * keyed by name.
+ * The values of all registers. `known` maps register names to values. Any register not in that map has the value `others`, which is null if the value
+ * is unknown.
  */
 interface MultiRegisterState {
   readonly others: string | null;

@@ -35,11 +35,12 @@ export const mutex: SequentialModel<MutexState, MutexAction> = {
 };
 
 /**
- * Interprets refused acquires in a way that allows for how correct lock services behave:
- * - Some clients return null for a refused acquire. Null is treated as a refusal if other acquires return something besides the owner's name, such as
- *   `OK`.
- * - A refusal that overlaps another acquire does not prove that the lock was held. Two clients waiting in a queue may each see the other ahead of it
- *   and give up. An acquire with an unknown outcome may also still be waiting, or may hold the lock until its lease expires.
+ * Decides which acquires were refused, and which refusals prove that the lock was held. Two behaviors of correct lock services must be allowed for:
+ * - Some clients return null for a refused acquire. Null counts as a refusal only if the history shows that successful acquires return a status, such
+ *   as `OK`. Echoing the owner's name is not a status.
+ * - A refusal that overlaps another acquire does not prove that the lock was held, so it is ignored. Two clients waiting in a queue may each see the
+ *   other ahead of it and give up. An acquire with an unknown outcome overlaps everything after it, because it may still be waiting or may hold the
+ *   lock until its lease expires.
  */
 function asMeant(pairs: readonly Pair[]): readonly Pair[] {
   const isNilRefused = pairs.some(isAnswered);

@@ -15,8 +15,8 @@ import {
 import { decideRegister } from '../unique/register.ts';
 import { cutInTheMiddle, textOf } from '../values.ts';
 
-// Two special register states. `anything` means that the value is unknown. `unobserved` represents any value that no action observes. `textOf` never
-// returns either string.
+// Two special register states. `anything` means that the value is unknown. `unobserved` stands in for all values that are written but never read or
+// compared. Neither string can collide with the encoding of a real value.
 const anything = '';
 const unobserved = 'unobserved';
 
@@ -129,8 +129,9 @@ function ends(action: RegisterAction): { readonly from: string | null; readonly 
 }
 
 /**
- * Simplifies a history by collapsing all values that are never read or compared into a single value. Optional calls that only produce such a value
- * are dropped, unless a failed cas may depend on them.
+ * Simplifies a history by replacing all values that are never read or compared with one placeholder. A write or cas with an unknown outcome is
+ * dropped if it would only store such a value. Nothing is dropped in this way if any cas failed on a mismatch, because the stored value could be what
+ * explains the mismatch.
  */
 function reduce(calls: readonly Call<RegisterAction>[], initial: string): Reduced<string, RegisterAction> | null {
   const actions: (RegisterAction | null)[] = [];

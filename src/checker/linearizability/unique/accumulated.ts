@@ -13,7 +13,10 @@ export interface Accumulated {
   readonly reads: readonly number[];
 }
 
-/** Either a valid order of the calls, or two calls that contradict each other and a read that proves it. */
+/**
+ * Either a valid order of the calls, or a conflict. A conflict lists two calls whose order, as implied by the reads, contradicts real time. It also
+ * lists any further call and the values needed to show that they must be in that order.
+ */
 export type Arrangement =
   | { readonly kind: 'order'; readonly order: readonly number[] }
   | { readonly kind: 'clash'; readonly calls: readonly number[]; readonly values: readonly number[] };
@@ -60,7 +63,8 @@ function clashOf(order: readonly number[], valueAt: readonly number[], former: n
   const places = [former, later];
   const values = [former, later].flatMap((place) => (valueAt[place] === -1 ? [] : [valueAt[place] as number]));
   if (valueAt[former] === -1) {
-    // The first value added after the read `former`. It is only relevant if it does not come after `later`.
+    // To prove that the read `former` comes before `later`, cite the first value added after that read. The read lacks this value, so it must precede
+    // the addition. This only helps if the addition is `later` itself or comes before it.
     const seenSince = valueAt.findIndex((value, place) => place > former && value !== -1);
     if (seenSince >= 0 && seenSince <= later) {
       places.push(seenSince);

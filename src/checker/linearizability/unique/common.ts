@@ -1,11 +1,14 @@
 import type { Call, Item, Look, Problem } from '../model.ts';
 
-/** A no-op `Look`, for callers without a time limit. Checkers call a `Look` periodically to enforce their time limit. */
+/**
+ * A deadline check that does nothing, for callers without a time limit. Checkers call such a function periodically, and it normally throws when time
+ * runs out.
+ */
 export const noLook: Look = () => {};
 
 /**
- * Whether every optional call lacks a completion time. This holds for problems built directly from a history, but not always for weakened problems,
- * which have fewer constraints.
+ * Whether all optional calls are calls that never completed. This always holds for calls taken directly from a history. It may not hold while a
+ * counterexample is being minimized, because minimization makes completed calls optional.
  */
 export function isPlain(calls: readonly Call[]): boolean {
   for (const { required, completed } of calls) {

@@ -4,9 +4,11 @@ import { isPlain, itemsOf } from './common.ts';
 import { pairedInLine, pairedInTime } from './pairing.ts';
 
 /**
- * For each inserted element, the intervals in which it may have entered and left the container. An element must enter before it leaves, so these
- * intervals may be narrower than those of the calls. Moment `m` is the instant just before history event `m`, so a call may take effect at any moment
- * from `invoked + 1` to `completed`.
+ * For each inserted element, the interval in which it may have entered the container and the interval in which it may have left. These start as the
+ * intervals of its insertion and its removal, and are narrowed because an element must enter before it leaves.
+ *
+ * Time is measured in moments: moment `m` is the instant just before history event `m`. A call invoked at event 3 and completed at event 5 can take
+ * effect at moment 4 or 5.
  */
 export interface ElementIntervals {
   readonly kind: 'intervals';

@@ -50,16 +50,21 @@ export function pairedInTime({ calls, coming, going }: ContainerCalls): PairedIn
 const mostLookedAt = 128;
 
 /**
- * Matches removals to insertions of the same value in a FIFO queue by replaying the history in chronological order. Each removal takes effect as late
- * as possible, at its completion. Among duplicates, it picks the value whose insertion completed first, preferring one with nothing ahead of it in
- * the queue. Any values ahead of it are assigned to other open removals. For a removal that found the queue empty, the queue is drained as soon as
- * the open removals could have removed every value.
+ * Guesses which insertion each removal took from a FIFO queue that holds duplicate values. Replays the history in chronological order, using these
+ * rules:
+ * - A removal takes effect as late as possible, at its completion.
+ * - It takes the copy of its value whose insertion completed first, provided that the values ahead of that copy can be assigned to other removals in
+ *   progress. Otherwise, it tries the next copy.
+ * - A removal that found the queue empty takes effect as soon as the removals in progress can account for every value in the queue.
  */
 export function pairedInLine(given: ContainerCalls): Int32Array | null {
   return new Line(given).run();
 }
 
-/** The calls that have begun but are not yet matched, sorted by completion time. The times passed in by callers must never decrease. */
+/**
+ * The insertions or removals that have begun but have not yet been paired with a counterpart, sorted by completion time. Each query passes the
+ * current time, which must never decrease.
+ */
 class Waiting {
   readonly #calls: readonly Call<ContainerAction>[];
   readonly #gone: Uint8Array;
@@ -76,8 +81,8 @@ class Waiting {
   }
 
   /**
-   * Returns the numbers of up to `mostLookedAt` calls that are open at time `now`, sorted by completion time. If `completedBefore` is given, only
-   * calls that completed before that time are included.
+   * Returns the numbers of the unpaired calls that began before `now`, earliest completion first, up to a fixed limit. If `completedBefore` is given,
+   * only calls that completed before that time are included.
    */
   open(now: number, completedBefore: number | null = null): number[] {
     this.#openUpTo(now);
@@ -167,8 +172,9 @@ class Line {
   }
 
   /**
-   * Matches every value whose insertion completed before `time` to an open removal other than `except`. If there are too few removals, returns false
-   * without changing anything. `takes` controls whether removals with unknown results may be used.
+   * Clears the front of the queue: pairs every value whose insertion completed before `time` with a removal that is in progress at `now`. The removal
+   * `except` is not used. Removals with unknown results are used only if `takes` is true. If some value cannot be paired, returns false without
+   * changing anything.
    */
   #takeAll(now: number, time: number, takes: boolean, except = -1): boolean {
     const chosen: (readonly [number, number])[] = [];

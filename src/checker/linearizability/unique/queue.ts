@@ -3,12 +3,12 @@ import { noLook } from './common.ts';
 import { callsOnElements, coverOf, type ElementIntervals, intervalsOf } from './element-intervals.ts';
 
 /**
- * Decides linearizability for FIFO queues. If a value is inserted more than once, `pairing.ts` guesses which copy each removal took.
- *
- * The algorithm first orders the values. One value precedes another if its insertion completed before the other's insertion began, and likewise for
- * removals. If no such order exists, two values contradict each other. The algorithm then interleaves insertions (as late as possible) with removals
- * (as early as possible), so that the queue is empty as often as possible. If a removal found the queue empty although the queue must have been
- * non-empty throughout the call, the values in the queue prove a contradiction. These patterns are from Henzinger, Sezgin and Vafeiadis 2013.
+ * Decides linearizability for FIFO queues. If a value is inserted more than once, `pairing.ts` guesses which copy each removal took. The algorithm
+ * has two steps, and each can find a contradiction (Henzinger, Sezgin and Vafeiadis 2013):
+ * 1. Order the values. A is ahead of B if A's insertion completed before B's insertion began, or if A's removal completed before B's removal began.
+ *    It is a contradiction if each of two values must be ahead of the other.
+ * 2. Interleave the calls. Insertions go as late as possible and removals as early as possible, so that the queue is empty as often as possible. It
+ *    is a contradiction if a removal found the queue empty although it held some value at every moment of that call.
  */
 export function decideQueue(problem: ContainerProblem, look: Look = noLook): Decision<ContainerAction> | null {
   const intervals = intervalsOf(problem);
@@ -24,14 +24,18 @@ export function decideQueue(problem: ContainerProblem, look: Look = noLook): Dec
   return merge(problem, taken, line.values);
 }
 
-/** Assigns removals with unknown results to values that must have been dequeued because later values were. */
+/**
+ * Guesses which values were taken by the removals that never returned. A value that no removal returned must still have left the queue if a value
+ * behind it was dequeued, or if the queue was later found empty. Such values are assigned to these removals, starting with the one that had to leave
+ * first.
+ */
 function assignTakes({ calls }: ContainerProblem, intervals: ElementIntervals): ElementIntervals {
   if (intervals.takes.length === 0) return intervals;
   const { removal, lastIn, firstIn, lastOut, never, takes, empties } = intervals;
   const first = Int32Array.from(intervals.firstOut);
   const taken = Int32Array.from(removal);
-  // A deadline states that every value that entered the queue before moment `after` had left it by moment `by`. It follows from the removal of a
-  // later value, or from a removal that found the queue empty.
+  // Each deadline says that all values enqueued before `after` must have been dequeued by `by`. There is one for each removal that found the queue
+  // empty. There is also one for each dequeued value, because everything ahead of that value had to leave first.
   const deadlines: { readonly after: number; readonly by: number }[] = empties.map((call) => ({
     after: (calls[call]?.invoked ?? 0) + 1,
     by: calls[call]?.completed ?? never,

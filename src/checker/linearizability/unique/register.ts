@@ -3,11 +3,15 @@ import type { Call, Decision, Look, Problem, RegisterAction } from '../model.ts'
 import { isPlain, itemsOf, noLook } from './common.ts';
 
 /**
- * Decides linearizability for registers in which every value that was read was written only once. A write and the reads of its value form a block,
- * which no other write may interrupt. If a block's first completion precedes its last invocation, the register must hold the value throughout the
- * interval between them (a forward zone). Otherwise, the whole block can take effect at a single point in that interval (a backward zone). A valid
- * order exists if no two forward zones overlap and no backward zone lies inside a forward zone (Gibbons and Korach 1997). A write that was never read
- * forms a backward zone, or is omitted if it never completed.
+ * Decides linearizability for registers in which every value that was read was written only once (Gibbons and Korach 1997).
+ *
+ * A write and the reads of its value form a *block*, which no other write may interrupt. A block's *zone* is the interval between its first
+ * completion and its last invocation. There are two kinds:
+ * - Forward zone: the completion comes first. The register must hold the block's value throughout the zone.
+ * - Backward zone: the invocation comes first, so all the block's calls overlap. They can all take effect at a single point in the zone.
+ *
+ * A valid order exists if no two forward zones overlap and no backward zone lies inside a forward zone. A write that was never read forms a backward
+ * zone by itself, or is omitted if it never completed.
  */
 export function decideRegister(
   problem: Problem<string, RegisterAction>,
@@ -125,7 +129,8 @@ class Blocks {
         const around = this.#lastZoneBefore(zones, begin);
         const zoneEnd = around < 0 ? -1 : (this.#begin[around] as number);
         if (zoneEnd > end) return this.#edges(around, block);
-        // A block that begins inside a forward zone is placed directly after that zone.
+        // This block can take effect at any point from `begin` to `end`. If the register must still hold another block's value at `begin`, place this
+        // block as soon as that is no longer so.
         at = zoneEnd > begin ? 2 * zoneEnd + 1 : 2 * begin;
       }
       all[block] = keyOf(Math.max(at, 0), block);
@@ -186,7 +191,10 @@ class Blocks {
     return next === 0 ? -1 : (zones[next - 1] as number);
   }
 
-  /** Returns the numbers of the calls that define these blocks' zones. */
+  /**
+   * Returns the call numbers needed to show that these blocks conflict: each block's write, its first call to complete, and its last call to be
+   * invoked.
+   */
   #edges(...blocks: readonly number[]): number[] {
     const calls = blocks.flatMap((block) => [
       this.#write[block] as number,

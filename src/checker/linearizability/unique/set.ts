@@ -54,7 +54,8 @@ export function decideSet(problem: Problem<unknown, SetAction>, look: Look = noL
     }
     const before = line.length - (seenBy(call).length - known);
     if (known === before) continue;
-    // This read is missing an element that a smaller read returned. Neither read is a subset of the other, which cannot happen in a correct set.
+    // This read is missing an element that a read of equal or smaller size returned. Elements are never removed, so of any two reads, one must be a
+    // subset of the other. These two reads therefore contradict each other.
     const has = new Set(seenBy(call));
     const lacking = line.find((value) => !has.has(elements[value] as string)) as number;
     const smaller = reads[firstSeen[lacking] as number] as number;

@@ -15,11 +15,14 @@ import { type ClockShift, type ClockShifts, type NodeTime, trueClocks } from './
  * directly and 32-bit programs still see the true time. Waits timed by the kernel are also unaffected.
  */
 export interface NodeClocks {
-  /** Changes the clocks of current and future processes. `since` holds the shifts applied so far. Resolves to the new shifts. */
+  /**
+   * Changes the clocks of the node's current and future processes. `since` says how far the clocks already deviate from the true time, and `change`
+   * is applied on top of that. Resolves to the new deviation, to be passed as `since` in the next call.
+   */
   change(since: ClockShifts, change: ClockChange): Promise<ClockShifts>;
   /**
-   * Returns the time according to the clock functions of the node's main process, by running a copy of them in a helper process. Null if the node is
-   * not running.
+   * Returns the time as the node's main process would read it, or null if the node is not running. To find out, copies that process's clock functions
+   * into a helper process and calls them there.
    */
   read(): Promise<NodeTime | null>;
   /**
@@ -39,8 +42,8 @@ export function nodeClocks(processes: NodeProcesses): NodeClocks {
   let witness: Witness | null = null;
 
   /**
-   * Installs the current clock shifts in these processes. Retries if a thread is in the middle of a clock function, because it would see a mix of old
-   * and new state.
+   * Stops these processes, writes the clock shifts into their memory, and resumes them. Retries if a thread was stopped in the middle of a clock
+   * function, because that call would see a mix of old and new state.
    */
   const install = async (pids: readonly number[], next: () => ClockShifts): Promise<void> => {
     vdso ??= readVdso();
@@ -92,7 +95,8 @@ export function nodeClocks(processes: NodeProcesses): NodeClocks {
     repair: () => {
       if (shifts === null || vdso === null) return;
       const monotonic = changedClock(shifts.monotonic, trueNs().monotonic, 1);
-      // Nudge the clock forward to cover the duration of the repair, so that no process sees time go backwards.
+      // A fast clock keeps gaining time between the reading above and the write below. Add the most it can gain to the offset, so that no process
+      // sees time go backwards.
       const ahead = { ...monotonic, offsetNs: monotonic.offsetNs + Math.max(0, shifts.monotonic.gain) * repairNs };
       for (const pid of processes.ids()) {
         const mapping = mappingOf(pid);
@@ -125,8 +129,8 @@ function changedClock({ anchorNs, offsetNs, gain }: ClockShift, nowNs: number, r
 }
 
 /**
- * Per-architecture details: the names of the vDSO clock functions, in the same order as our replacements, and the jump instruction that redirects
- * them.
+ * How to patch the vDSO on each CPU architecture. `functions` names the clock functions, in the order in which `file` lists their replacements.
+ * `jump` encodes the instruction that redirects a function to its replacement.
  */
 const architectures: Readonly<Partial<Record<string, Architecture>>> = {
   x64: {
@@ -164,7 +168,10 @@ interface Vdso {
   readonly jumps: readonly { readonly at: number; readonly bytes: Buffer }[];
 }
 
-/** The size in bytes of the shift table at the start of the code. This is also the offset of the function table that follows it. */
+/**
+ * The size in bytes of the clock shifts (anchor, offset and gain for both clocks), which are stored at the start of the injected code. A table with
+ * the offset of each replacement function follows them.
+ */
 const shiftsLength = 48;
 
 /** Reads the vDSO from the agent's own memory, where it is unpatched. */
@@ -205,7 +212,7 @@ function parseElf(image: Buffer): { readonly symbols: ReadonlyMap<string, number
   for (let at = dynamicAt; word(at) !== 0; at += 16) tags.set(word(at), word(at + 8));
   const [strings = 0, first = 0] = [tags.get(5), tags.get(6)];
   const symbols = new Map<string, number>();
-  // The symbol table has no length field, but the string table follows it directly.
+  // The symbol table's length is not recorded. The string table follows it directly, so read symbols until the string table begins.
   for (let at = first; at < strings; at += 24) {
     const name = strings + image.readUInt32LE(at);
     symbols.set(image.toString('latin1', name, image.indexOf(0, name)), word(at + 8));
@@ -242,7 +249,8 @@ function isShifted({ jumps }: Vdso, mapping: Mapping): boolean {
 }
 
 /**
- * Whether any thread in a halted process is inside our replacement code, or inside the bytes that a jump overwrites at the start of a vDSO function.
+ * Whether patching this stopped process now would overwrite code that one of its threads is executing. That code is either our replacement functions,
+ * or the first bytes of a vDSO function, where the jump is written.
  */
 function isInside({ code, freeAt, jumps }: Vdso, { pid, start }: Mapping): boolean {
   return threadAddresses(pid).some((address) => {
@@ -307,7 +315,7 @@ function startWitness(): Witness {
     const [nowS = Number.NaN, wallS = Number.NaN] = value.split(' ').map(Number);
     return { nowNs: nowS * 1e9, wallMs: wallS * 1e3 };
   };
-  // The first reply confirms that the program has started and is no longer reading the clock.
+  // The helper's clock functions must not be overwritten while it is using them. Its first reply shows that it has finished starting up and is idle.
   const started = ask();
   return {
     timeBy: async (functions) => {

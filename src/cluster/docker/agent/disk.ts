@@ -4,13 +4,16 @@ import { delayInWords, type Helper, startHelper } from './helper.ts';
 import type { DiskReport } from './protocol.ts';
 
 /**
- * Handles the node's disk system calls, which the kernel intercepts on the launcher's behalf. The work is done by a Perl helper
- * (`node-image/disk-faults.pl`). The helper starts when any of these methods is first called, which must happen before the node starts.
+ * Injects disk faults by intercepting the node's disk system calls. The node's program is started by a small launcher, which makes the kernel hand
+ * those calls to a Perl helper (`node-image/disk-faults.pl`). The first call to any of these methods starts the helper, and must happen before the
+ * node starts.
  */
 export interface NodeDisk {
   /** Replaces the disk's current impairments with the given ones. */
   impair(impairments: readonly DiskImpairment[]): Promise<void>;
-  /** Blocks the node's disk calls, starting with call number `call` (one-based). Pass 0 to unblock them. */
+  /**
+   * Makes the node's `call`-th disk system call from now, and all later ones, hang. For example, 1 blocks the very next call. Pass 0 to unblock them.
+   */
   stopAt(call: number): Promise<void>;
   /** Undoes the node's unsynced writes. Call this after the node has exited. */
   lose(): Promise<void>;

@@ -38,17 +38,21 @@ const mostWatched = 4;
 
 interface Thread {
   readonly times: ThreadTimes;
-  /** The thread's recent CPU time in milliseconds, with exponential decay: each sample has half the weight of the next. */
+  /** The thread's recent CPU time in milliseconds: the time used since the previous sample, plus half of the previous value. */
   readonly lately: number;
 }
 
-/** Measures the longest CPU wait of the node's busiest thread. Other threads can wait without delaying any response. */
+/**
+ * Measures the longest time that the node's busiest thread waited for a CPU. The other threads are ignored, because they can wait without delaying
+ * any response.
+ */
 class ThreadWaits {
   #threads = new Map<string, Thread>();
   readonly #watched = new Map<string, { waitedMs: number; worstMs: number }>();
 
   /**
-   * Updates each watched thread's longest wait. The kernel accounts for a wait only once it ends, so a large increase indicates a single long wait.
+   * Samples each watched thread's total CPU wait time, and keeps the largest increase between two samples. The kernel adds a wait to the total only
+   * when the wait ends, so one long wait shows up as one large increase.
    */
   look(): void {
     for (const [name, thread] of this.#watched) {

@@ -62,8 +62,8 @@ export function removePacketFilter(): void {
   spawnSync('nft', ['delete', 'table', 'ip', table]);
 }
 
-// Each address has its own counter, which starts when the address is blocked and is unaffected by changes to other addresses. The table is deleted
-// first, in case a killed agent left one behind.
+// The nft script that sets up the packet filter. It first deletes any table that a killed agent left behind. Each blocked address gets its own
+// counter of dropped packets, which is unaffected when other addresses are blocked or unblocked.
 const setUp = `
 add table ip ${table}
 delete table ip ${table}
@@ -86,7 +86,10 @@ function difference(set: keyof DroppedCounts, before: readonly string[], wanted:
   return [...command('delete', gone), ...command('add', added)];
 }
 
-/** Returns the nft commands that replace the duplication rules with those in `wanted`. Each rule stores its address in its comment. */
+/**
+ * Returns the nft commands that replace the duplication rules with those in `wanted`. Each rule is tagged with its destination address in an nft
+ * comment, so that its counter can be looked up later.
+ */
 function duplicatesIn(before: LinkFaultsAt['duplicated'], wanted: LinkFaultsAt['duplicated']): string[] {
   if (JSON.stringify(before) === JSON.stringify(wanted)) return [];
   const rules = Object.entries(wanted).map(([address, ratio]) => {

@@ -5,8 +5,8 @@ import { measureEchoes } from '../../echoes.ts';
 import { probePort, probePrefix, probeText } from './protocol.ts';
 
 /**
- * Sends probe packets to peers and records which peers' probes arrive. It uses UDP because links are one-way: TCP needs both directions, so it cannot
- * tell which one is cut.
+ * Sends probe packets to peers and records which peers' probes arrive. It uses UDP because a link may be cut in only one direction. TCP needs both
+ * directions, so it could not tell which one is cut.
  */
 export interface Prober {
   /** Sends probes to the peers repeatedly for `waitMs`. Resolves after that time, or as soon as a probe has arrived from every peer. */
@@ -47,7 +47,8 @@ export function prober(): Prober {
       return;
     }
     if (!text.startsWith(probePrefix)) return;
-    // A peer's probe may arrive before this agent has been asked to start the same round. In that case, `roundOf` creates the round.
+    // A peer's probe may arrive before the controller has asked this agent to start the same probe round. Record it anyway, creating the round if
+    // necessary.
     const round = roundOf(Number(text.slice(probePrefix.length)));
     round.heard.add(sender.address);
     round.whenHeard();

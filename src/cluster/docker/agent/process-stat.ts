@@ -8,7 +8,8 @@ export interface ProcessStat {
 }
 
 export function parseStat(text: string): ProcessStat | null {
-  // Field 2 is the program name in parentheses, and may contain any character. The state is field 3 and the start time is field 22.
+  // Field 2 is the program name in parentheses and may contain any character, so split only the text after the last `)`. That text starts at field 3,
+  // the state. The start time is field 22.
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
   const [state, parent] = fields;
   const startedTicks = fields[19];

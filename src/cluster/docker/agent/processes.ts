@@ -8,9 +8,11 @@ import type { NodeSignal, ProcessSighting } from './protocol.ts';
 
 export interface NodeProcesses {
   /**
-   * Sends a signal to all of the node's processes. Resolves to the number of processes signalled, once the kernel reports them as stopped or resumed.
-   * Does not wait for killed processes to exit, or for frozen processes, which react only when thawed. Rejects with `signal-without-effect` on
-   * timeout.
+   * Sends a signal to all of the node's processes, and resolves to the number signalled.
+   *
+   * For SIGSTOP and SIGCONT, waits until the kernel reports each process as stopped or resumed, and rejects with `signal-without-effect` on timeout.
+   * Processes frozen by the cgroup freezer are not waited for, because they react only when thawed. For SIGKILL, does not wait for the processes to
+   * exit.
    */
   signal(signal: NodeSignal): Promise<number>;
   /** Returns the state of the main process in the node's container, or null if there is no such process. */
@@ -64,7 +66,8 @@ export function nodeProcesses(proc = '/proc', send: (pid: number, signal: NodeSi
       const where = frozenIn(proc, main);
       if (where !== null) return { pid, paused: true, detail: `frozen: ${named} in ${where}` };
       if (state === 'R' || readWaitChannel(proc, pid) !== null) return { pid, paused: false, detail: named };
-      // This kernel does not expose wait channels, so treat the process as frozen if none of its threads is scheduled for a while.
+      // The kernel does not say which function the process is blocked in (`/proc/PID/wchan`), so a frozen process looks like a sleeping one. Treat it
+      // as frozen if none of its threads is scheduled for a while.
       const before = switches(proc, pid);
       await sleep(activitySampleMs);
       return switches(proc, pid) === before
@@ -95,7 +98,7 @@ export function nodeProcesses(proc = '/proc', send: (pid: number, signal: NodeSi
   };
 }
 
-/** Returns the threads in this directory that can still execute instructions without being resumed or thawed. */
+/** Returns the threads in a `/proc/PID/task` directory that may still run, meaning those that are not stopped, frozen or dead. */
 function movingThreads(threads: string): NodeProcess[] {
   return namesIn(threads).flatMap((name) => {
     const stat = parseStat(readOrEmpty(`${threads}/${name}/stat`));
@@ -119,7 +122,10 @@ function living(proc: string): NodeProcess[] {
   });
 }
 
-/** Returns the node's main process: the oldest one whose parent is outside the namespace. Any newer ones were started by `docker exec`. */
+/**
+ * Returns the node's main process. Only processes started by the Docker engine have a parent outside the PID namespace. The oldest of these is the
+ * main process, and the others come from `docker exec`.
+ */
 function mainProcess(found: readonly NodeProcess[]): NodeProcess | null {
   const roots = found.filter(({ parent }) => parent === 0);
   roots.sort((a, b) => Number(a.startedTicks) - Number(b.startedTicks) || a.pid - b.pid);

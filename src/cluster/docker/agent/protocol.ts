@@ -16,13 +16,15 @@ import type { Echoes } from '../../cluster.ts';
 export interface AgentCalls {
   /** Returns the Node.js, kernel and nft versions. Replies once the packet filter is ready. */
   state: { params: object; answer: AgentState };
-  /** Replaces the faults on the node's links with the given ones. Addresses that remain blocked keep their counters. */
+  /**
+   * Replaces the faults on the node's links with the given ones. An address that was blocked and stays blocked keeps its count of dropped packets.
+   */
   links: { params: LinkFaultsAt; answer: null };
   /** Returns the number of packets the kernel has dropped for each address since it was blocked. */
   dropped: { params: object; answer: DroppedCounts };
   /**
-   * Returns counts of the packets received from each address while its link was degraded. The exception is `duplicated`, which counts outgoing
-   * packets.
+   * Returns packet counts for each peer address, covering the time during which the link was degraded (for example, by delay or loss). `duplicated`
+   * counts packets sent to the address. All other counts are for packets received from it.
    */
   traffic: { params: object; answer: Readonly<Record<string, LinkTraffic>> };
   /** Sends numbered messages to the agent at an address, and measures the echoes. */
@@ -52,15 +54,21 @@ export interface AgentCalls {
   /** Returns the addresses that the node is listening on. */
   listening: { params: object; answer: readonly Address[] };
   /**
-   * Changes the clocks seen by the node's processes. The change persists across node restarts. `since` holds the shifts applied so far. Returns the
-   * new shifts.
+   * Changes the clocks seen by the node's processes. The change persists across node restarts. `since` says how far the clocks already deviate from
+   * the true time, and `change` is applied on top of that. Returns the new deviation.
    */
   clocks: { params: { readonly since: ClockShifts; readonly change: ClockChange }; answer: ClockShifts };
   /** Returns the time according to the node's clock functions, or null if the node is not running. */
   time: { params: object; answer: NodeTime | null };
-  /** Replaces the disk's current impairments with the given ones. Must be called before the launcher starts the node's program. */
+  /**
+   * Replaces the disk's current impairments with the given ones. The first such request must be sent before the node starts, because it starts the
+   * helper that handles the node's disk system calls.
+   */
   disk: { params: { readonly impairments: readonly DiskImpairment[] }; answer: null };
-  /** Blocks the node's disk calls, starting with call number `atCall` (one-based). Pass 0 to unblock them. */
+  /**
+   * Makes the node's `atCall`-th disk system call from now, and all later ones, hang. For example, 1 blocks the very next call. Pass 0 to unblock
+   * them.
+   */
   stopDisk: { params: { readonly atCall: number }; answer: null };
   diskReport: { params: object; answer: DiskReport };
   /**
@@ -70,8 +78,10 @@ export interface AgentCalls {
   flipBit: { params: { readonly share: number; readonly bit: number }; answer: FlippedBit | null };
   flipBack: { params: FlippedBit; answer: null };
   /**
-   * Drops all packets to and from the pod while the power is off. Powering off takes two requests. `silent` is sent before the node is killed, so
-   * that nothing on the network sees it exit. `off` is sent afterwards, and undoes the node's unsynced writes.
+   * Simulates a power cut in three steps:
+   * - `silent` starts dropping all packets to and from the pod. Send it before killing the node, so that no peer sees the node's connections close.
+   * - `off` undoes the node's unsynced writes. Send it after killing the node.
+   * - `on` lets packets through again.
    */
   power: { params: { readonly state: 'silent' | 'off' | 'on' }; answer: null };
   /** Tells the agent to keep running after its stdin closes, so that the pod can outlive the controller. */
@@ -92,7 +102,7 @@ export interface AgentLoad {
 
 export interface DiskReport {
   readonly counters: DiskCounters;
-  /** The number of calls that the disk has failed since the node last started. */
+  /** The number of the node's disk system calls that failed with an injected error since the node last started. */
   readonly refusedInLife: number;
   /** The blocked call and its file, such as `fdatasync of /data/log`. Null if no call is blocked. */
   readonly stoppedAt: string | null;

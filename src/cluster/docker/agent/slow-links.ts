@@ -6,8 +6,9 @@ import { serialQueue } from './in-order.ts';
 import { noTraffic } from './protocol.ts';
 
 /**
- * Delays, drops and reorders packets from selected addresses, and replaces responses with connection resets. The kernel queues the packets to a Perl
- * helper (`node-image/slow-links.pl`), which starts on the first such fault. Calls take effect in order.
+ * Delays, drops and reorders packets from selected addresses. It can also simulate a lost response, by resetting the connection instead of delivering
+ * the response. The kernel queues the packets to a Perl helper (`node-image/slow-links.pl`), which starts on the first such fault. Calls take effect
+ * in order.
  */
 export interface SlowLinks {
   /** Replaces the current link conditions with the given ones, keyed by source address. */

@@ -4,8 +4,8 @@ import type { Address } from '../../../base/network.ts';
 const listening = '0A';
 
 /**
- * Returns the distinct addresses that programs in this network namespace have connected to. Includes recently closed connections, but not inbound or
- * internal ones.
+ * Returns the distinct remote addresses that programs in this network namespace have connected to, including those of recently closed connections.
+ * Ignores inbound connections, and connections to the namespace's own or loopback addresses.
  *
  * `table` is the contents of `/proc/net/tcp` and `/proc/net/tcp6`.
  */
@@ -37,8 +37,8 @@ function socketsIn(table: string) {
 }
 
 /**
- * Parses an address such as `0100007F:1F90`. The four IPv4 bytes are in host byte order, and come last in the IPv6 table. Returns null for native
- * IPv6 addresses.
+ * Parses a hex address from `/proc/net/tcp` or `/proc/net/tcp6`. For example, `0100007F:1F90` is 127.0.0.1:8080, with the IP bytes reversed. In an
+ * IPv4-mapped IPv6 address, the last eight digits hold the IPv4 address. Returns null for native IPv6 addresses.
  */
 function endOf(text = ''): Address | null {
   const [address = '', port = ''] = text.split(':');
