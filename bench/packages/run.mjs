@@ -48,7 +48,7 @@ async function runSimulated(file) {
   const host = world.host('n1');
   const parts = [];
   const log = (text) => parts.push({ ms: world.clock.nowNs() / 1e6, text });
-  const cluster = { nodes: [{ name: 'n1', host: 'n1' }] };
+  const cluster = { nodes: [{ name: 'n1', host: 'n1' }], dependencies: [] };
   const machine = { node: 'n1', cluster, ...host.start(), random: seededRandom(7), log, exit: () => host.crash() };
   void new Program(machine, { file, environment: {}, arguments: [], start: 1, endsWhenIdle: true }).run();
   await world.clock.run(10e9);

@@ -77,15 +77,20 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
   if (excuse !== false) {
     return { valid: 'unknown', reason: `${sentence.slice(0, -1)}, but ${excuse}`, anomalies: [], stats };
   }
+  const advice = Object.values(known).some(({ error }) => error.endsWith('(refused)')) ? [declinedAdvice] : [];
   const anomaly = {
     kind: 'no-recovery',
-    sentence: [sentence, ...statesInWords(states), ...Object.entries(known).map(reasonInWords)].join(' '),
+    sentence: [sentence, ...statesInWords(states), ...Object.entries(known).map(reasonInWords), ...advice].join(' '),
     operations: [operation.index],
     nodes: silent,
     ...(Object.keys(known).length === 0 ? {} : { details: known }),
   };
   return { valid: false, reason: sentence, anomalies: [anomaly], stats };
 }
+
+/** Advice for clients that throw `Refused` without a code, which may stand for an outage or for an ordinary answer. */
+const declinedAdvice =
+  "If a working system gives such an answer, let its client throw `new Refused(reason, 'declined')`.";
 
 /**
  * Returns the longest time that any node took to respond, in milliseconds. Nodes that never responded are ignored. Returns null if no node responded

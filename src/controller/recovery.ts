@@ -44,7 +44,7 @@ export async function awaitRecovery(
   const silent: { [node: string]: SilentNode } = {};
   const untilAnswers = async (node: string): Promise<number | null> => {
     const last = await untilSucceeds(cluster, workload, perform, node, deadline);
-    if (last.type === 'ok') return sinceStartMs();
+    if (isServed(last)) return sinceStartMs();
     silent[node] = { error: errorInWords(last), output: await cluster.lastWords(node).catch(() => '') };
     return null;
   };
@@ -120,9 +120,14 @@ async function untilSucceeds(
   const completions: Completion[] = [];
   const succeeded = await pollUntil(clock, probePauseMs, deadline, async () => {
     completions[0] = await perform(node, workload.probe(node));
-    return completions[0].type === 'ok' ? completions[0] : null;
+    return isServed(completions[0]) ? completions[0] : null;
   });
   return succeeded ?? present(completions[0], 'at least one operation was performed');
+}
+
+/** Whether a working system answered. It may have declined the operation for a reason of its own, such as a seat that is already taken. */
+function isServed({ type, error }: Completion): boolean {
+  return type === 'ok' || (type === 'fail' && error?.code === 'declined');
 }
 
 function errorInWords({ error }: Completion): string {
@@ -141,7 +146,7 @@ export async function requireWorkingClients(
 ): Promise<void> {
   const nodes = servingNodes(cluster);
   const last = await Promise.all(nodes.map((node) => untilSucceeds(cluster, workload, perform, node, deadline)));
-  const place = last.findIndex(({ type }) => type !== 'ok');
+  const place = last.findIndex((completion) => !isServed(completion));
   if (place < 0) return;
   const reason = errorInWords(present(last[place], 'each node was asked'));
   const found = `${nodes[place]} completes no operation, even before the first fault. The last error: ${reason}`;

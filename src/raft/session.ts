@@ -37,8 +37,8 @@ export class Session<Result = unknown> {
   }
 
   /**
-   * Broadcasts a message, retrying until it is delivered. Resolves to its position. Rejects with:
-   * - `timeout`: the message may still be delivered, but at most once. Use `message` instead if you need to resend it.
+   * Broadcasts a message, retrying until it is delivered or the call times out. Resolves to its position. Rejects with:
+   * - `timeout`: the message may still be delivered, but at most once. To resend without a duplicate, use the method `message()`.
    * - `overloaded`: the session has 100 unanswered messages, and none was answered in time. This message was not sent.
    * - `session-expired`: the session was idle for too long and was evicted to make room for others. The message may or may not have been delivered.
    */

@@ -75,12 +75,12 @@ export interface WorkloadRun {
   /** Called when an operation completes, before the completion is recorded. `client` is the client number. */
   completed?(invocation: Invocation, completion: Completion, client: number): void;
   /**
-   * Returns an operation that the client must still perform on its current node, such as releasing a lock that it holds. The harness handles it as
-   * follows:
-   * - While the load is running, the client stays on its node until `next` returns the operation, which `next` must eventually do.
+   * Returns an operation that the client must still perform on its current node, such as releasing a lock that it holds. `next` must eventually return
+   * this operation too. The harness handles it as follows:
+   * - While the load is running, the client stays on its node until `next` returns the operation.
    * - Once the load has ended, the operation is performed immediately.
-   * - If the client is closed first, the operation is recorded with an unknown outcome. The service may perform it on its own, for example by
-   *   releasing the lock when the session ends.
+   * - If the client is closed before it performs the operation, the outcome is recorded as unknown. The service may perform it on its own, for
+   *   example by releasing the lock when the session ends.
    */
   owed?(client: number): Invocation | undefined;
   /**

@@ -37,7 +37,7 @@ export default defineSystem({
   },
 
   // One client for each workload that you want to run. `register` reads and writes numbers by key. Use your own driver here, with
-  // `node.host` and `node.port`.¶Throw `new Refused(reason)` if an operation certainly had no effect. After any other error it counts as
+  // `node.host` and `node.port`. Throw `new Refused(reason)` if an operation certainly had no effect. After any other error it counts as
   // possibly executed. Clients must not retry operations.
   clients: {
     register: (node) => ({

@@ -274,7 +274,7 @@ describe('raft-chaos replay', () => {
       const results = JSON.parse(readFileSync(path, 'utf8')) as Results;
       writeFileSync(path, JSON.stringify({ ...results, valid: false, anomalies }));
       const { status, stdout, stderr } = await runHere(['replay', folder, '--runs-dir', runs]);
-      expect(stdout, stderr).toContain('the original was made by another program: the failure did not come again');
+      expect(stdout, stderr).toContain('the code has changed since the original run: the failure did not come again');
       expect(stdout).toMatch(/^VALID/);
       expect(status).toBe(0);
     });

@@ -1,8 +1,10 @@
 import { expect, it } from 'vitest';
 import { virtualClock } from '../../src/base/memory/clock.ts';
 import { seededRandom } from '../../src/base/random.ts';
+import { checkRecovery } from '../../src/checker/recovery.ts';
 import type { Cluster } from '../../src/cluster/cluster.ts';
 import { awaitRecovery, requireWorkingClients } from '../../src/controller/recovery.ts';
+import type { Operation } from '../../src/history/operation.ts';
 import type { Completion, Invocation } from '../../src/system/tested-node.ts';
 import { finishWorkload } from '../../src/workload/final-reads.ts';
 import { queue } from '../../src/workload/queue.ts';
@@ -76,4 +78,29 @@ it('leaves out nodes that did not recover from the final reads', async () => {
   asked.length = 0;
   await clock.drive(finishWorkload(run, { nodes, clock }, perform, { isOver: () => false }));
   expect(asked).toEqual(['n1', 'n3']);
+});
+
+it('counts a node as recovered if it declines operations, but not if it refuses them for another reason', async () => {
+  const clock = virtualClock();
+  const nodes = ['n1', 'n2'];
+  const cluster = { nodes, hosts: [nodes], clock, system: {}, lastWords: async () => '' } as unknown as Cluster;
+  const workload = { probe: () => ({ f: 'write', key: 'k1', value: 1 }) } as unknown as WorkloadRun;
+  const perform = async (node: string): Promise<Completion> => ({
+    type: 'fail',
+    error: { code: node === 'n1' ? 'declined' : 'refused', message: 'the seat is taken' },
+  });
+  const history: Operation[] = [];
+  const recovery = awaitRecovery(
+    cluster,
+    workload,
+    perform,
+    (each) => history.push({ ...each, index: history.length }),
+    {
+      timeoutMs: 1000,
+      deadline: { isOver: () => clock.nowNs() > 1e9 },
+      restoresMembership: false,
+    },
+  );
+  expect(await clock.drive(recovery)).toEqual(['n1']);
+  expect(checkRecovery(history).anomalies[0]?.sentence).toMatch(/^n2 did not .*Refused\(reason, 'declined'\)/);
 });

@@ -154,7 +154,7 @@ function exactly({ test, historySha256, results }: SimulatedOriginal, finished: 
   const json = { times: finished.length, same, historySha256, byAnotherProgram };
   const other = made.find((run) => run.historySha256 !== historySha256 && run.test.ending?.interrupted !== true);
   if (results !== null && byAnotherProgram && other !== undefined) {
-    const sentence = `the original was made by another program: ${comparedInWords(results, other.results)}`;
+    const sentence = `the code has changed since the original run: ${comparedInWords(results, other.results)}`;
     return { sentence, json: { ...json, reproduced: isReproduced(results, other.results) } };
   }
   if (historySha256 === null) return { sentence: 'replayed: the original has no history to compare with', json };

@@ -32,7 +32,7 @@ export interface CommittedEntry<E> {
   readonly term: number;
 }
 
-/** Whether two entries have the same term and content, as far as the content is known. */
+/** Whether two entries have the same term and content. If the content of either is unknown, only the terms are compared. */
 export type SameEntry<E> = (a: E, b: E) => boolean;
 
 /**
