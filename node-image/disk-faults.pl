@@ -220,7 +220,11 @@ sub asked {
     my $handle = delete $flipped{"$bit $byte @path"};
     flip($handle, $byte, $bit) if $handle;
   }
-  if ($request eq 'rules') { @rules = @words }
+  if ($request eq 'rules') {
+    @rules = @words;
+    # Delayed calls are due as soon as the disk is no longer slow, so that the fault does not outlast its healing.
+    unless (grep { /^slow:/ } @rules) { $_->[0] = 0 for @late }
+  }
   elsif ($request eq 'stop') { ($left, $stopped_at) = ($words[0], undef); answer($_, 0, 1) for splice @stopped }
   elsif ($request eq 'lose') { lose() }
   print join(' ', $request eq 'counts' ? (@count{@counted}, $stopped_at // '') : 'done'), "\n";

@@ -15,7 +15,8 @@ import { type Anomaly, type CheckerResult, counted, enumeration } from './verdic
  * - `state-machine-safety`: all nodes commit the same entry at each index, and never lose it.
  * - `follower-progress`: a follower has stored every entry that its leader believes it has.
  * - `durable-vote` and `durable-log`: a node's persisted state survives a restart.
- * - `snapshot`: a snapshot records the term and the members as of its last entry.
+ * - `snapshot`: a snapshot records the term and the members as of its last entry, and all its pieces come from one node.
+ * - `old-term`: a message from an earlier term changes nothing.
  * - `needless-refusal`: a node never rejects a vote request or entries without cause.
  *
  * Or an invariant about what the nodes' callers observe:
@@ -49,6 +50,7 @@ const nodeRules = [
   'durable-vote',
   'durable-log',
   'snapshot',
+  'old-term',
   'needless-refusal',
 ] as const;
 

@@ -7,7 +7,7 @@ import type { ApplicationKind, NodeTiming } from './program/settings.ts';
 import { allRareStates } from './rare-states.ts';
 import { ProtocolWatch } from './rules/protocol-watch.ts';
 import { TraceWatch } from './rules/trace-watch.ts';
-import { hasFullSegment, logDamage } from './simulated-log.ts';
+import { hasFullSegment, logDamage, storedLog } from './simulated-log.ts';
 import { tellingSteps } from './steps.ts';
 import { ClusterView } from './story/cluster-view.ts';
 import { RaftStory } from './story/raft-story.ts';
@@ -19,10 +19,14 @@ export function raftObserver({ electionTimeoutMs }: NodeTiming, application: App
     watch: (onBroken, onStep) => {
       const watch = new ProtocolWatch(onBroken);
       return {
-        started: (node, clock) =>
+        started: (node, clock, disk) =>
           tellingSteps(
             node,
-            watch.observer(node, () => nowMs(clock)),
+            watch.observer(
+              node,
+              () => nowMs(clock),
+              () => storedLog(disk),
+            ),
             onStep,
           ),
         leaderAmong: (nodes) => watch.leaderAmong(nodes),

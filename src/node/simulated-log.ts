@@ -3,6 +3,7 @@ import { sectorBytes } from '../raft/storage/fragments.ts';
 import { LogReplay, newestRun } from '../raft/storage/log-replay.ts';
 import { segmentHeaderBytes, segmentNameOf, segmentNumbers } from '../raft/storage/segments.ts';
 import type { DamageObserver, FlippedBit, StoredFiles } from '../system/observer.ts';
+import type { KnownLog } from './rules/rules.ts';
 
 /** The log directory on a simulated node's disk. */
 export const simulatedDirectory = 'data';
@@ -28,7 +29,7 @@ export const logDamage: DamageObserver = {
     if (!(error instanceof ChaosError) || error.code !== 'corrupt-log') return false;
     const [, path, offset] = /^(\S+) .*\(offset (\d+)\)$/.exec(error.message) ?? [];
     const sector = sectorOf(Number(offset));
-    return met.some((flip) => flip.path === path && sectorOf(flip.byte) === sector) && isSoundWithout(now, files);
+    return met.some((flip) => flip.path === path && sectorOf(flip.byte) === sector) && replayed(files, now) !== null;
   },
 };
 
@@ -42,11 +43,24 @@ export function hasFullSegment(files: StoredFiles): boolean {
   );
 }
 
+/** The log that a node would read from its disk if it restarted now. Null if the log is damaged, as it is after a fault has flipped a bit. */
+export function storedLog(files: StoredFiles): KnownLog | null {
+  const replay = replayed(files, []);
+  if (replay === null) return null;
+  const { start, entries } = replay.image;
+  return {
+    start: start.index,
+    last: start.index + entries.length,
+    termAt: (index) => (index === start.index ? start.term : (entries[index - start.index - 1]?.term ?? null)),
+  };
+}
+
 function sectorOf(byte: number): number {
   return Math.floor(byte / sectorBytes);
 }
 
-function isSoundWithout(flipped: readonly FlippedBit[], files: StoredFiles): boolean {
+/** Reads the log with the given bits flipped back. Returns null if it is damaged. */
+function replayed(files: StoredFiles, flipped: readonly FlippedBit[]): LogReplay | null {
   const replay = new LogReplay();
   try {
     for (const { number, path, bytes } of logIn(files)) {
@@ -56,9 +70,9 @@ function isSoundWithout(flipped: readonly FlippedBit[], files: StoredFiles): boo
       replay.add(number, path, bytes);
     }
     replay.finish();
-    return true;
+    return replay;
   } catch (error) {
-    if (error instanceof ChaosError && error.code === 'corrupt-log') return false;
+    if (error instanceof ChaosError && error.code === 'corrupt-log') return null;
     throw error;
   }
 }

@@ -76,7 +76,8 @@ export class DiskWatch {
     return this.#clock.promise((resolve, reject) => {
       this.#whenHanging.add(reject);
       closing.then(resolve, reject).finally(() => this.#whenHanging.delete(reject));
-      this.#look();
+      // The process may just have resumed from a pause, so completions that are already waiting are handled first.
+      this.#clock.soon(() => this.#look());
     });
   }
 

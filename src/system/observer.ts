@@ -48,8 +48,8 @@ export interface TakenStep {
 }
 
 export interface ClusterWatch {
-  /** Called with a node's clock when the node starts. The return value is passed to the node's program as `SimulatedMachine.watch`. */
-  started(node: string, clock: Clock): unknown;
+  /** Called with a node's clock and disk when the node starts. The return value is passed to the node's program as `SimulatedMachine.watch`. */
+  started(node: string, clock: Clock, disk: StoredFiles): unknown;
   /** Returns the leader among these nodes, or null if there is none. */
   leaderAmong(nodes: readonly string[]): string | null;
   /** The rare states that the nodes have reached so far. `disks` are the disks of all nodes. */

@@ -65,6 +65,17 @@ const found: readonly (readonly [what: string, seed: number, given: GivenOptions
       syncLatencyUs: [1000, 10_000],
     },
   ],
+  [
+    'a node was blamed for giving up a clean shutdown on a slowed disk, and for syncs that were still slow after the healing',
+    124,
+    {
+      backend: 'sim',
+      nodeCount: 3,
+      nemeses: ['disk:target=all:fault=slow:delay=6000ms:at=1:for=20', 'kill:signal=term:at=2:for=10'],
+      timeLimitMs: 25_000,
+      rate: 10,
+    },
+  ],
 ];
 
 it.runIf(isLong).each(found)('%s (seed %i)', async (_what, seed, given) => {

@@ -2,7 +2,8 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { BrokenRule, ProtocolRule } from '../../src/checker/protocol.ts';
 import { ProtocolWatch } from '../../src/node/rules/protocol-watch.ts';
-import type { Event, Step } from '../../src/raft/protocol/events.ts';
+import type { KnownLog } from '../../src/node/rules/rules.ts';
+import type { Effect, Event, Step } from '../../src/raft/protocol/events.ts';
 import type { DurableState, State } from '../../src/raft/protocol/state.ts';
 import { recover, step, stepTogether } from '../../src/raft/protocol/step.ts';
 import { Player, schedules } from '../raft/protocol/happenings.ts';
@@ -286,4 +287,70 @@ it('reports a second vote, and removed entries', () => {
     { rule: 'state-machine-safety', sentence: 'n1 drops entry 2, which it had committed' },
     { rule: 'log-matching', sentence: 'n1 drops its log after entry 1, though nothing conflicts with it' },
   ]);
+});
+
+/** The rules that a watch finds broken by one step of n1. `change` is what the step does to the state. */
+function brokenBy(step: {
+  change?: Partial<State>;
+  events?: Event[];
+  effects?: Effect[];
+  onDisk?: KnownLog;
+}): string[] {
+  const told: BrokenRule[] = [];
+  const entries = [
+    { kind: 'noop', term: 1 },
+    { kind: 'noop', term: 2 },
+  ] as const;
+  const config = { ...smallConfig, id: 'n1', initial: members('n1', 'n2', 'n3') };
+  const { state } = recover(config, { ...empty, term: 2, entries }, 0);
+  const { stepped } = new ProtocolWatch((broken) => told.push(broken)).observer(
+    'n1',
+    () => 0,
+    () => step.onDisk ?? null,
+  );
+  stepped(state, { ...state, ...step.change }, step.events ?? [], step.effects ?? []);
+  return told.map(({ sentence }) => sentence);
+}
+
+it('finds a log that a restart would not bring back, without a restart', () => {
+  const onDisk = (...terms: number[]): KnownLog => ({
+    start: 0,
+    last: terms.length,
+    termAt: (index) => terms[index - 1] ?? null,
+  });
+  expect(brokenBy({ onDisk: onDisk(1, 2) })).toEqual([]);
+  expect(brokenBy({ onDisk: onDisk(1) })).toEqual([expect.stringContaining('on its disk ends at entry 1')]);
+  expect(brokenBy({ onDisk: onDisk(1, 1) })).toEqual([expect.stringContaining('on its disk has another entry 2')]);
+});
+
+it('finds a node that acts on a message of an earlier term', () => {
+  const heard = (term: number): Event[] => [
+    { type: 'receive', from: 'n2', nowMs: 5, message: { kind: 'commit', term, commitIndex: 0 } },
+  ];
+  expect(brokenBy({ events: heard(1) })).toEqual([]);
+  expect(brokenBy({ events: heard(2), change: { heardMs: 5 } })).toEqual([]);
+  expect(brokenBy({ events: heard(1), change: { heardMs: 5 } })).toEqual([
+    'n1 is in term 2, and acts on the message commit that n2 sent in term 1',
+  ]);
+});
+
+it('finds a snapshot that is put together from the pieces of two nodes', () => {
+  const snapshot = { index: 9, term: 2, position: 5, configuration: members('n1', 'n2', 'n3'), sessions: [] };
+  const sentBy = (...senders: string[]) => {
+    const pieces = senders.map((from, offset) => ({
+      from,
+      piece: { snapshot, offset, data: new Uint8Array(1), last: false },
+    }));
+    return brokenBy({
+      events: pieces.map(({ from, piece }) => ({
+        type: 'receive',
+        from,
+        nowMs: 5,
+        message: { kind: 'install-snapshot', term: 2, round: 0, ...piece },
+      })),
+      effects: pieces.map(({ piece }) => ({ type: 'store-snapshot', ...piece })),
+    });
+  };
+  expect(sentBy('n2', 'n2')).toEqual([]);
+  expect(sentBy('n2', 'n3')).toEqual([expect.stringContaining('from pieces of n2 and n3')]);
 });

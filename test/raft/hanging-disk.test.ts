@@ -60,7 +60,7 @@ it('a hanging disk is reported by status and notices, and the cluster continues'
     expect(first.notices[0]?.what).toBe('the disk hangs: "write data/log-00000001.wal" has taken 5 s so far');
     first.disk.mend('hang');
     await sleep(10_000);
-    expect(first.notices.at(-1)).toMatchObject({ code: 'slow-disk', what: expect.stringContaining('after 30 s') });
+    expect(first.notices.at(-1)).toMatchObject({ code: 'slow-disk', what: expect.stringContaining('after 21 s') });
     expect(first.raft.status()).toMatchObject({ hangingDisk: null, position: 2 });
     expect(second.notices).toEqual([]);
     await Promise.all(nodes.map(({ raft }) => raft.stop({ handOver: false })));

@@ -26,6 +26,10 @@ export class DiskImpairments {
     assert(this.#inForce.delete(fault), () => `only what impairs a disk can be mended: ${fault}`);
   }
 
+  get isSlow(): boolean {
+    return [...this.#inForce.values()].some(({ kind }) => kind === 'slow');
+  }
+
   /** Randomly decides the extra delay for an operation starting now, and whether the operation fails. */
   drawFor(kind: DiskOperationKind): { readonly extraNs: number; readonly error: 'EIO' | null } {
     if (this.#inForce.size === 0) return sound;

@@ -53,6 +53,7 @@ export interface MemoryDisk {
    * once.
    */
   impair(fault: string, impairment: DiskImpairment): void;
+  /** Ends an impairment. Once the disk is no longer slow, the calls that were slowed complete, so that the fault does not outlast its healing. */
   mend(fault: string): void;
   /**
    * Flips one bit (0 to 7) of a byte in a file. The durable data, the page cache and any unsynced writes to that byte are all changed. Flipping the
@@ -70,6 +71,8 @@ export interface MemoryDisk {
   counters(): DiskCounters;
   /** Whether the error was caused by an impairment of this disk. */
   imposed(error: Error): boolean;
+  /** Whether a call is in progress that an impairment has slowed. */
+  isWaitingForSlowCall(): boolean;
 }
 
 /** The simulated duration of one disk operation, and its error, if any. */
@@ -104,7 +107,9 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
   const root = new StoredDirectory();
   const store = new FileStore(root);
   const locks: Locks = new Map();
-  const underWay = new Set<() => unknown>();
+  /** The calls in progress, keyed by the function that performs each. `end` completes the call and tells the process. */
+  const underWay = new Map<() => unknown, { readonly isSlowed: boolean; readonly end: () => void }>();
+  const slowedCalls = () => [...underWay.values()].filter(({ isSlowed }) => isSlowed);
   const decide = options.decide ?? latencyOnly(random, { ...defaults, ...options });
   const impairments = new DiskImpairments(random.fork('impairments'));
   const refused = { ENOSPC: 0, EIO: 0 };
@@ -154,13 +159,14 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
     (operation, done) => {
       if (!process.alive || isStopped(operation)) return;
       const { durationNs, isSlowed, finish } = begin(operation);
-      underWay.add(finish);
-      clock.schedule(durationNs, () => {
+      const end = (): void => {
         if (!underWay.delete(finish)) return;
         took(operation.kind, isSlowed, durationNs);
         const outcome = finish();
         process.deliver(() => done(outcome));
-      });
+      };
+      underWay.set(finish, { isSlowed, end });
+      clock.schedule(durationNs, end);
     };
   const performNow = <T>(process: VirtualProcess, operation: FileOperation<T>): T => {
     assert(process.alive, () => `a dead process makes no calls: ${operation.kind} ${operation.path}`);
@@ -173,7 +179,7 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
     return outcome.value;
   };
   const crash = (): void => {
-    for (const finish of underWay) if (random.integer(0, 1) === 1) finish();
+    for (const finish of underWay.keys()) if (random.integer(0, 1) === 1) finish();
     underWay.clear();
   };
   return {
@@ -198,7 +204,10 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
       stop = call === 0 ? null : { callsLeft: call, stopped };
     },
     impair: (fault, impairment) => impairments.add(fault, impairment),
-    mend: (fault) => impairments.remove(fault),
+    mend: (fault) => {
+      impairments.remove(fault);
+      if (!impairments.isSlow) for (const { end } of slowedCalls()) clock.schedule(0, end);
+    },
     flipBit: (path, byteAt, bit) => {
       const flipped = fileAt(root, path)?.flipBit(byteAt, bit) ?? false;
       if (flipped) counters.flippedBits += 1;
@@ -212,6 +221,7 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
     copy: () => root.copy(),
     exchange: (content) => root.exchange(content),
     counters: () => ({ ...counters, refused: { ...refused } }),
+    isWaitingForSlowCall: () => slowedCalls().length > 0,
     imposed: (error) => {
       for (let at: unknown = error; at instanceof Error; at = at.cause) if (imposed.has(at)) return true;
       return false;

@@ -125,7 +125,7 @@ export class SimNode {
         this.log += `${line}\n`;
       },
       trace: traceTime === null ? null : { nowNs: traceTime, append },
-      watch: watch?.started(this.name, clock) ?? null,
+      watch: watch?.started(this.name, clock, this.host.disk) ?? null,
       exit: failed,
       onTerminate: (end) => {
         this.#endInOrder = end;
@@ -190,8 +190,9 @@ export class SimNode {
     // the simulation with a usage error.
     if ((error as { readonly code?: unknown }).code === 'ERR_NOT_SIMULATED') this.#observers.refused(error);
     // An ordinary Node.js program may exit with any status after SIGTERM, so that is not a crash. For a node written for the simulator (with
-    // `simulate`), an error is a crash even during shutdown.
-    const wasAsked = this.#whenEnded.length > 0 && this.#program.system.program !== undefined;
+    // `simulate`), an error is a crash even during shutdown, unless the node has given up waiting for a disk that a fault has slowed.
+    const mayFail = this.#program.system.program !== undefined || this.host.disk.isWaitingForSlowCall();
+    const wasAsked = this.#whenEnded.length > 0 && mayFail;
     const explained = wasAsked || this.#diskExplains(error);
     this.end('exited with 1');
     if (!explained) {

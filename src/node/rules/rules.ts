@@ -280,6 +280,38 @@ export function durableLog(node: string, index: number, stored: KnownLog, now: K
   return { rule: 'durable-log', nodes: [node], sentence, entry: index };
 }
 
+/**
+ * Checks that the log on a node's disk is the one in its memory, at a moment when all writes are durable. The two are compared at the first and the
+ * last index. So a log that would not survive a restart is noticed without a restart at the right time.
+ */
+export function readableLog(node: string, inMemory: KnownLog, onDisk: KnownLog): Verdict {
+  const { start, last } = inMemory;
+  const entry = onDisk.last === last ? [start, last].find((index) => differAt(inMemory, onDisk, index)) : last;
+  if (entry === undefined) return null;
+  const found = onDisk.last === last ? `has another entry ${entry}` : `ends at entry ${onDisk.last}`;
+  const sentence = `${node} counts its log up to entry ${last} as stored, but the log on its disk ${found}`;
+  return { rule: 'durable-log', nodes: [node], sentence, entry };
+}
+
+/** Checks that a message from an earlier term changes nothing (section 5.1 of the Raft paper). `hasChanged` tells whether the node's state did. */
+export function ignoresOldTerms(
+  node: string,
+  term: number,
+  old: { readonly from: string; readonly kind: string; readonly term: number },
+  hasChanged: boolean,
+): Verdict {
+  if (!hasChanged) return null;
+  const sentence = `${node} is in term ${term}, and acts on the message ${old.kind} that ${old.from} sent in term ${old.term}`;
+  return { rule: 'old-term', nodes: [node, old.from], sentence, term };
+}
+
+/** Checks that all pieces of a snapshot come from one node. Snapshots of the same state may differ in their bytes. */
+export function oneSnapshotSender(node: string, index: number, first: string, sender: string): Verdict {
+  if (first === sender) return null;
+  const sentence = `${node} puts its snapshot up to entry ${index} together from pieces of ${first} and ${sender}`;
+  return { rule: 'snapshot', nodes: [node, first, sender], sentence, entry: index };
+}
+
 /** Checks that a snapshot's term matches the term of the last entry it covers. */
 export function snapshotTerm(node: string, index: number, term: number, committedTerm: number): Verdict {
   if (term === committedTerm) return null;
