@@ -16,7 +16,9 @@ import { type Anomaly, type CheckerResult, counted, enumeration } from './verdic
  * - `follower-progress`: a follower has stored every entry that its leader believes it has.
  * - `durable-vote` and `durable-log`: a node's persisted state survives a restart.
  * - `snapshot`: a snapshot records the term and the members as of its last entry, and all its pieces come from one node.
- * - `old-term`: a message from an earlier term changes nothing.
+ * - `current-term`: a node adopts a later term when it sees one, and a message from an earlier term changes nothing.
+ * - `election-timer`: a leader's message restarts the timer, a refused vote does not, and a voter stands for election when it fires.
+ * - `one-change`: a leader appends a configuration only after the previous one is committed.
  * - `needless-refusal`: a node never rejects a vote request or entries without cause.
  *
  * Or an invariant about what the nodes' callers observe:
@@ -50,7 +52,9 @@ const nodeRules = [
   'durable-vote',
   'durable-log',
   'snapshot',
-  'old-term',
+  'current-term',
+  'election-timer',
+  'one-change',
   'needless-refusal',
 ] as const;
 

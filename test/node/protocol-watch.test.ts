@@ -4,6 +4,7 @@ import type { BrokenRule, ProtocolRule } from '../../src/checker/protocol.ts';
 import { ProtocolWatch } from '../../src/node/rules/protocol-watch.ts';
 import type { KnownLog } from '../../src/node/rules/rules.ts';
 import type { Effect, Event, Step } from '../../src/raft/protocol/events.ts';
+import type { Message } from '../../src/raft/protocol/messages.ts';
 import type { DurableState, State } from '../../src/raft/protocol/state.ts';
 import { recover, step, stepTogether } from '../../src/raft/protocol/step.ts';
 import { Player, schedules } from '../raft/protocol/happenings.ts';
@@ -136,7 +137,7 @@ it.each<[string, ProtocolRule, RegExp]>([
   [
     'a leader counts what it has not written',
     'durable-log',
-    /^\w+ had stored entry \d+, and started again without it: its log ends at \d+$/,
+    /^\w+ counts its log up to entry \d+ as stored, but its completed writes end at entry \d+$/,
   ],
   [
     'every node answers reads by itself',
@@ -330,7 +331,7 @@ it('finds a node that acts on a message of an earlier term', () => {
   expect(brokenBy({ events: heard(1) })).toEqual([]);
   expect(brokenBy({ events: heard(2), change: { heardMs: 5 } })).toEqual([]);
   expect(brokenBy({ events: heard(1), change: { heardMs: 5 } })).toEqual([
-    'n1 is in term 2, and acts on the message commit that n2 sent in term 1',
+    'n1 is in term 2, and acts on the message commit that n2 sent for term 1',
   ]);
 });
 
@@ -353,4 +354,18 @@ it('finds a snapshot that is put together from the pieces of two nodes', () => {
   };
   expect(sentBy('n2', 'n2')).toEqual([]);
   expect(sentBy('n2', 'n3')).toEqual([expect.stringContaining('from pieces of n2 and n3')]);
+});
+
+it('finds a node that misses a later term, misuses its election timer, or counts an entry that it has not written', () => {
+  const heard = (message: Message): Event[] => [{ type: 'receive', from: 'n2', nowMs: 5, message }];
+  const timer: Effect[] = [{ type: 'set-timer', timer: 'election' }];
+  const candidacy = heard({ kind: 'request-vote', term: 2, transfer: false, lastLogIndex: 0, lastLogTerm: 0 });
+  expect(brokenBy({ events: heard({ kind: 'prevote', term: 3, granted: true }) })).toEqual([]);
+  expect(brokenBy({ events: heard({ kind: 'prevote', term: 3, granted: false }) })[0]).toContain('stays in term 2');
+  expect(brokenBy({ events: candidacy })).toEqual([]);
+  expect(brokenBy({ events: candidacy, effects: timer })[0]).toContain('refuses n2 its vote, but restarts');
+  expect(brokenBy({ events: [{ type: 'timeout', timer: 'election', nowMs: 5 }], effects: timer })[0]).toContain(
+    'does not stand',
+  );
+  expect(brokenBy({ change: { durableIndex: 3 } })[0]).toContain('completed writes end at entry 2');
 });

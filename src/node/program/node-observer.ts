@@ -5,8 +5,8 @@ import type { RaftPorts } from '../../raft/member.ts';
 /** Observes everything that a node, its callers and its application do. */
 export interface NodeObserver extends DriverTrace {
   readonly asked: NonNullable<RaftPorts['asked']>;
-  /** The state machine is about to apply the message at this position. */
-  applying(position: number): void;
+  /** The state machine is about to apply a message. */
+  applying(): void;
   /** The state machine failed to apply a message, so the node must stop. */
   failed(): void;
   /** The application has saved all messages up to this position, either in a complete snapshot or in its own database. */
@@ -17,7 +17,7 @@ export interface NodeObserver extends DriverTrace {
 export function watched<Result>(machine: AnyStateMachine<Result>, watch: NodeObserver): AnyStateMachine<Result> {
   let last = 0;
   const apply: AnyStateMachine<Result>['apply'] = (message) => {
-    watch.applying(message.position);
+    watch.applying();
     try {
       const result = machine.apply(message);
       last = message.position;

@@ -12,6 +12,7 @@ import {
   deliveredOnce,
   freshRead,
   keptMessages,
+  newRequestId,
   refusedMessage,
   stopsAfterFailure,
   waitsInVain,
@@ -58,21 +59,23 @@ export class CallerWatch {
       for (const entry of log.slice(log.first, log.last))
         if (entry.kind === 'message') this.#mayCome(fingerprintOf(entry.payload), 1);
     }
-    this.#lives.set(node, { steps: 0, waiting: new Set(), reads: new Map() });
+    const highestId = this.#lives.get(node)?.highestId ?? -1;
+    this.#lives.set(node, { steps: 0, highestId, highestIdBefore: highestId, waiting: new Set(), reads: new Map() });
   }
 
   stepped(node: NodeId, before: State, after: State, events: readonly Event[], effects: readonly Effect[]): void {
     const life = this.#lives.get(node);
     if (life === undefined) return;
     this.#committed = Math.max(this.#committed, after.applied.position);
+    this.#check(stopsAfterFailure(node, this.#applicationOf(node).hasFailed));
     const at = ++this.#observations;
     for (const event of events) {
-      if (event.type === 'request') for (const { requestId } of event.asked) life.waiting.add(requestId);
+      if (event.type === 'request') for (const { requestId } of event.asked) this.#waits(node, life, requestId);
       else if (event.type === 'snapshot-stored' && event.origin === 'here')
         this.#check(keptMessages(node, event.snapshot.position, this.#applicationOf(node).kept));
       else if (event.type === 'give-up') for (const requestId of event.requestIds) life.waiting.delete(requestId);
       else if (event.type === 'read') {
-        life.waiting.add(event.requestId);
+        this.#waits(node, life, event.requestId);
         if (before.role.name === 'leader') life.reads.set(`${node} ${event.requestId}`, { at, nowMs: event.nowMs });
       } else if (event.type === 'receive' && event.message.kind === 'forward-read')
         life.reads.set(`${event.from} ${event.message.requestId}`, { at, nowMs: event.nowMs });
@@ -87,6 +90,12 @@ export class CallerWatch {
     }
     const why = inVain(after) ?? (this.#hasForgotten(life, before, after) ? 'it has forgotten the request' : null);
     if (why !== null) this.#check(waitsInVain(node, why));
+  }
+
+  #waits(node: NodeId, life: Life, requestId: number): void {
+    this.#check(newRequestId(node, requestId, life.highestIdBefore));
+    life.highestId = Math.max(life.highestId, requestId);
+    life.waiting.add(requestId);
   }
 
   message(event: 'send' | 'receive' | 'drop', from: NodeId, to: NodeId, { kind, term }: Message): void {
@@ -130,8 +139,8 @@ export class CallerWatch {
     return delivered !== undefined && (this.#stamped.get(numberOf(stamp)) ?? position) === position;
   }
 
-  applying(node: NodeId, position: number): void {
-    this.#check(stopsAfterFailure(node, position, this.#applicationOf(node).hasFailed));
+  applying(node: NodeId): void {
+    this.#check(stopsAfterFailure(node, this.#applicationOf(node).hasFailed));
   }
 
   failed(node: NodeId): void {
@@ -214,6 +223,9 @@ function inVain({ role, waitingReads, commitIndex }: State): string | null {
 /** State tracked for a node since it last started. */
 interface Life {
   steps: number;
+  /** The highest request ID that the node has used so far, and the highest before this start. */
+  highestId: number;
+  readonly highestIdBefore: number;
   /** Unanswered requests from the node's callers. */
   readonly waiting: Set<number>;
   /**

@@ -99,10 +99,24 @@ export function keptMessages(node: string, position: number, kept: number): Verd
   return { rule: 'application', nodes: [node], sentence };
 }
 
-/** Checks that a node stops if its state machine cannot apply a message. */
-export function stopsAfterFailure(node: string, position: number, hasFailed: boolean): Verdict {
+/** Checks that a leader has no lease once it has told another node to take over. The others vote for that node without waiting for the lease. */
+export function noLeaseAfterTransfer(node: string, term: number, hasLease: boolean): Verdict {
+  if (!hasLease) return null;
+  const sentence = `${node} has a lease in term ${term}, though it has told another node to take over`;
+  return { rule: 'current-leader', nodes: [node], sentence, term };
+}
+
+/** Checks that a restarted node does not reuse the ID of a request. A late answer to the old request would be taken for that of the new one. */
+export function newRequestId(node: string, requestId: number, highestBefore: number): Verdict {
+  if (requestId > highestBefore) return null;
+  const sentence = `${node} gives a request the ID ${requestId}, though its IDs had reached ${highestBefore} before its restart`;
+  return { rule: 'true-answer', nodes: [node], sentence };
+}
+
+/** Checks that a node neither applies a message nor takes a step after its state machine has failed. */
+export function stopsAfterFailure(node: string, hasFailed: boolean): Verdict {
   if (!hasFailed) return null;
-  const sentence = `${node} lets its state machine apply message ${position}, though that has failed before`;
+  const sentence = `${node} keeps running, though its state machine has failed to apply a message`;
   return { rule: 'application', nodes: [node], sentence };
 }
 

@@ -1,7 +1,7 @@
 import type { BrokenRule } from '../../checker/protocol.ts';
 import { latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Effect, Event } from '../../raft/protocol/events.ts';
-import type { Configuration, Entry, Message, NodeId } from '../../raft/protocol/messages.ts';
+import type { Configuration, Entry, NodeId } from '../../raft/protocol/messages.ts';
 import type { Progress, State } from '../../raft/protocol/state.ts';
 import type { NodeObserver } from '../program/node-observer.ts';
 import { StateCoverage } from '../rare-states.ts';
@@ -17,19 +17,17 @@ import {
   durableVote,
   electionRestriction,
   followerProgress,
-  ignoresOldTerms,
   type KnownLog,
   keepsAcknowledged,
   keepsCommitted,
   leaderAppendOnly,
   neededRefusal,
-  oneSnapshotSender,
   oneVote,
-  readableLog,
   refusesConflictsOnly,
   voteMajority,
 } from './rules.ts';
 import { StateLog } from './state-log.ts';
+import { StepWatch } from './step-watch.ts';
 
 /**
  * Compares the nodes of a simulated cluster after every step and reports the first step that breaks a Raft rule. Clients would notice the effects
@@ -44,8 +42,6 @@ export class ProtocolWatch {
   /** The nodes that have started but not yet taken a step. `#states` still holds their state from before the restart. */
   readonly #starting = new Set<NodeId>();
   readonly #clocks = new Map<NodeId, () => number>();
-  /** For each node, the sender of the first piece of the snapshot that it receives. */
-  readonly #snapshotSenders = new Map<NodeId, NodeId>();
   /** For each node, the sequence number of the write that persists its latest vote. */
   readonly #voteWrites = new Map<NodeId, number>();
 
@@ -67,7 +63,7 @@ export class ProtocolWatch {
 
   /** Creates the observer for a node that is starting. `nowMs` reads the node's clock, and `storedLog` the log on its disk, if that is readable. */
   observer(node: NodeId, nowMs: () => number, storedLog: () => KnownLog | null = () => null): NodeObserver {
-    const checkDisk = this.#diskCheck(node, storedLog);
+    const steps = new StepWatch(node, (broken) => this.#facts.check(broken), storedLog);
     this.#starting.add(node);
     this.#clocks.set(node, nowMs);
     this.#callers.starting(node);
@@ -79,16 +75,13 @@ export class ProtocolWatch {
           this.#voteWrites.delete(node);
         }
         this.#stepped(node, before, after);
-        checkDisk(before, after, effects);
-        this.#checkOldTerms(node, before, after, events);
-        for (const effect of effects) {
+        for (const effect of effects)
           if (effect.type === 'send') this.#checkRefusal(node, before, after, events, effect);
-          else if (effect.type === 'store-snapshot') this.#checkPiece(node, events, effect);
-        }
+        steps.stepped({ before, after, events, effects });
         this.#callers.stepped(node, before, after, events, effects);
       },
       asked: (message) => this.#callers.asked(node, message),
-      applying: (position) => this.#callers.applying(node, position),
+      applying: () => this.#callers.applying(node),
       failed: () => this.#callers.failed(node),
       kept: (position) => this.#callers.kept(node, position),
       message: (event, from, to, message) => {
@@ -121,54 +114,6 @@ export class ProtocolWatch {
     // leader's snapshot, which it had stored but not yet installed. That snapshot legitimately replaces the log.
     if (now.logStart.index <= last.commitIndex)
       this.#facts.check(durableLog(node, durableIndex, new StateLog(last), new StateLog(now)));
-  }
-
-  /**
-   * Returns a function that compares a node's log with its disk after a step. Reading the disk is slow, so it is done only after the events that
-   * do more than append: a start, a snapshot from the leader, a truncation, and the first two snapshots after a truncation, which may delete the
-   * truncated files.
-   */
-  #diskCheck(node: NodeId, storedLog: () => KnownLog | null) {
-    let isDue = true;
-    let snapshotsToCheck = 0;
-    return (before: State, after: State, effects: readonly Effect[]): void => {
-      const truncates = effects.some((effect) => effect.type === 'persist' && effect.write.truncateFrom !== null);
-      if (truncates) snapshotsToCheck = 2;
-      const hasNewSnapshot = after.snapshot !== before.snapshot;
-      if (truncates || after.logStart.index > before.commitIndex || (hasNewSnapshot && snapshotsToCheck-- > 0))
-        isDue = true;
-      if (!isDue || after.unsynced.length > 0) return;
-      isDue = false;
-      const onDisk = storedLog();
-      if (onDisk !== null) this.#facts.check(readableLog(node, new StateLog(after), onDisk));
-    };
-  }
-
-  /** Checks a step whose only events are messages from earlier terms. */
-  #checkOldTerms(node: NodeId, before: State, after: State, events: readonly Event[]): void {
-    const [first] = events;
-    const isOld = (event: Event): boolean =>
-      event.type === 'receive' && event.message.term < before.term && boundToTerm.has(event.message.kind);
-    if (first?.type !== 'receive' || !events.every(isOld)) return;
-    const hasChanged = (['role', 'log', 'commitIndex', 'votedFor', 'heardMs'] as const).some(
-      (part) => before[part] !== after[part],
-    );
-    this.#facts.check(ignoresOldTerms(node, before.term, { ...first.message, from: first.from }, hasChanged));
-  }
-
-  #checkPiece(
-    node: NodeId,
-    events: readonly Event[],
-    { snapshot, offset, data }: Effect & { type: 'store-snapshot' },
-  ): void {
-    for (const event of events) {
-      if (event.type !== 'receive' || event.message.kind !== 'install-snapshot' || event.message.data !== data)
-        continue;
-      if (offset === 0) this.#snapshotSenders.set(node, event.from);
-      const first = this.#snapshotSenders.get(node) ?? event.from;
-      this.#facts.check(oneSnapshotSender(node, snapshot.index, first, event.from));
-      return;
-    }
   }
 
   #stepped(node: NodeId, before: State, after: State): void {
@@ -370,21 +315,6 @@ export class ProtocolWatch {
     this.#facts.forget(Math.min(...[...this.#states.values()].map(({ logStart }) => logStart.index)));
   }
 }
-
-/**
- * The kinds of messages that are valid only in their own term. The others are exempt: prevotes name a term that has not begun, answers to forwarded
- * requests stay true, and a former leader may finish sending its snapshot.
- */
-const boundToTerm: ReadonlySet<Message['kind']> = new Set([
-  'request-vote',
-  'vote',
-  'append-entries',
-  'commit',
-  'append-accepted',
-  'append-rejected',
-  'snapshot-taken',
-  'timeout-now',
-]);
 
 const entryKind = {
   isSame: sameEntry,

@@ -293,16 +293,47 @@ export function readableLog(node: string, inMemory: KnownLog, onDisk: KnownLog):
   return { rule: 'durable-log', nodes: [node], sentence, entry };
 }
 
-/** Checks that a message from an earlier term changes nothing (section 5.1 of the Raft paper). `hasChanged` tells whether the node's state did. */
-export function ignoresOldTerms(
+/** Checks that a node counts an entry as durable only after a write or a snapshot has stored it. */
+export function storedBeforeCounted(node: string, counted: number, stored: number): Verdict {
+  if (counted <= stored) return null;
+  const sentence = `${node} counts its log up to entry ${counted} as stored, but its completed writes end at entry ${stored}`;
+  return { rule: 'durable-log', nodes: [node], sentence, entry: counted };
+}
+
+interface KnownMessage {
+  readonly kind: string;
+  readonly term: number;
+}
+
+/** Checks that a message from an earlier term changes nothing (section 5.1 of the Raft paper), and that a request for a prevote does not either. */
+export function ignoredMessage(
   node: string,
   term: number,
-  old: { readonly from: string; readonly kind: string; readonly term: number },
-  hasChanged: boolean,
+  from: string,
+  message: KnownMessage,
+  hasEffect: boolean,
 ): Verdict {
-  if (!hasChanged) return null;
-  const sentence = `${node} is in term ${term}, and acts on the message ${old.kind} that ${old.from} sent in term ${old.term}`;
-  return { rule: 'old-term', nodes: [node, old.from], sentence, term };
+  if (!hasEffect) return null;
+  const sentence = `${node} is in term ${term}, and acts on the message ${message.kind} that ${from} sent for term ${message.term}`;
+  return { rule: 'current-term', nodes: [node, from], sentence, term };
+}
+
+/** Reports a node that stays in `term`, although a message has shown it a later one (section 5.1 of the Raft paper). */
+export function adoptsLaterTerms(node: string, term: number, from: string, message: KnownMessage): Verdict {
+  const sentence = `${node} stays in term ${term}, though ${from} has sent it the message ${message.kind} of term ${message.term}`;
+  return { rule: 'current-term', nodes: [node, from], sentence, term };
+}
+
+/** Reports a misuse of the election timer, which causes needless elections or prevents needed ones (figure 2 of the Raft paper). */
+export function electionTimer(node: string, term: number, what: string): Verdict {
+  return { rule: 'election-timer', nodes: [node], sentence: `${node} ${what}`, term };
+}
+
+/** Checks that a leader appends a configuration only after the one before is committed. `uncommitted` includes the new one. */
+export function oneChangeAtATime(node: string, term: number, uncommitted: number): Verdict {
+  if (uncommitted <= 1) return null;
+  const sentence = `${node} leads term ${term}, and appends a configuration before the previous one is committed`;
+  return { rule: 'one-change', nodes: [node], sentence, term };
 }
 
 /** Checks that all pieces of a snapshot come from one node. Snapshots of the same state may differ in their bytes. */
