@@ -362,8 +362,11 @@ it('finds a node that misses a later term, misuses its election timer, or counts
   const candidacy = heard({ kind: 'request-vote', term: 2, transfer: false, lastLogIndex: 0, lastLogTerm: 0 });
   expect(brokenBy({ events: heard({ kind: 'prevote', term: 3, granted: true }) })).toEqual([]);
   expect(brokenBy({ events: heard({ kind: 'prevote', term: 3, granted: false }) })[0]).toContain('stays in term 2');
-  expect(brokenBy({ events: candidacy })).toEqual([]);
-  expect(brokenBy({ events: candidacy, effects: timer })[0]).toContain('refuses n2 its vote, but restarts');
+  const refusal: Effect = { type: 'send', to: 'n2', message: { kind: 'vote', term: 2, granted: false }, afterWrite: 0 };
+  expect(brokenBy({ events: candidacy, effects: [refusal] })).toEqual([]);
+  expect(brokenBy({ events: candidacy, effects: [refusal, ...timer] })[0]).toContain(
+    'refuses n2 its vote, but restarts',
+  );
   expect(brokenBy({ events: [{ type: 'timeout', timer: 'election', nowMs: 5 }], effects: timer })[0]).toContain(
     'does not stand',
   );
