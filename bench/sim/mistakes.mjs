@@ -1,9 +1,10 @@
 // Plants realistic mistakes in copies of the compiled Raft library, one at a time, and writes docs/mistakes.md: in which run the default
 // swarm finds each, how the verdict begins, and how small the run gets. If the default swarm
 // does not find one, a swarm under harder faults looks for it. With names, only their rows are made anew. `--from NAME` goes on where an earlier
-// call has ended. Needs `npm run build`; exits with 1 if neither swarm finds one.
+// call has ended. `--keep-shrunk` does not shrink, which takes most of the time, and keeps that column of the page.
+// Needs `npm run build`; exits with 1 if neither swarm finds one.
 //
-//   node bench/sim/mistakes.mjs [--runs 300] [--control 100] [--shrink 2m] [--seed 1] [--page FILE] [--from NAME] [NAME...]
+//   node bench/sim/mistakes.mjs [--runs 300] [--control 100] [--shrink 2m] [--keep-shrunk] [--seed 1] [--page FILE] [--from NAME] [NAME...]
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -18,6 +19,7 @@ const { values, positionals } = parseArgs({
     runs: { type: 'string', default: '300' },
     control: { type: 'string', default: '100' },
     shrink: { type: 'string', default: '2m' },
+    'keep-shrunk': { type: 'boolean', default: false },
     seed: { type: 'string', default: '1' },
     page: { type: 'string', default: join(root, 'docs/mistakes.md') },
     from: { type: 'string', default: mistakes[0].name },
@@ -38,7 +40,7 @@ try {
   for (const mistake of mistakes.slice(mistakes.findIndex(({ name }) => name === values.from))) {
     if (positionals.length > 0 && !positionals.includes(mistake.name)) continue;
     const dist = plant(mistake, folder);
-    const options = ['--seeds', values.runs, '--shrink', values.shrink];
+    const options = ['--seeds', values.runs, '--shrink', values['keep-shrunk'] ? '0' : values.shrink];
     const usual = swarm(dist, options);
     const isHard = !usual.notValid.some(isInvalid);
     const { made, notValid, shrunk } = isHard ? swarm(dist, [...options, '--nemesis', hardForRaft]) : usual;
@@ -97,8 +99,11 @@ function rowOf({ name, what, like, found, made, isHard, smallest }) {
     .replaceAll('|', '\\|')
     .replace(/\s+/g, ' ')
     .split(/(?<=\.) (?=[A-Z])/);
+  const earlier = values['keep-shrunk'] ? (rows.get(name)?.split('|').at(-2).trim() ?? '') : '';
   const size =
-    smallest === null ? '' : `${numbered(smallest.faults, 'fault')}, ${numbered(smallest.operations, 'operation')}`;
+    smallest === null
+      ? earlier
+      : `${numbered(smallest.faults, 'fault')}, ${numbered(smallest.operations, 'operation')}`;
   return `| \`${name}\` | ${what}${report} | ${runs} | ${sentence} | ${size} |`;
 }
 

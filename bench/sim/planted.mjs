@@ -325,4 +325,28 @@ export const mistakes = [
     from: 'called(what, () => this.#machine.apply(message));',
     to: 'called(what, () => { try { return this.#machine.apply(message); } catch {} });',
   },
+  {
+    name: 'refused-prevote-teaches-no-term',
+    what: 'a pre-candidate does not adopt the higher term of a node that refuses its prevote',
+    like: 'databendlabs/openraft#1796',
+    file: 'protocol/election',
+    from: 'if (!vote.granted && vote.term > context.state.term)\n        adoptTerm(context, vote.term, from);\n    else if (vote.granted && vote.term === context.state.term + 1)',
+    to: 'if (vote.granted && vote.term === context.state.term + 1)',
+  },
+  {
+    name: 'restarted-node-votes-within-lease',
+    what: 'a node that has just restarted votes at once, although the lease of the leader may rest on its last answer',
+    like: 'tikv/tikv#15035',
+    file: 'protocol/step',
+    from: 'heardMs: config.leaseMs === null ? null : nowMs,',
+    to: 'heardMs: null,',
+  },
+  {
+    name: 'late-sync-covers-truncated-entries',
+    what: 'a write that was under way when the log was truncated still marks its old last index as durable when it ends',
+    like: 'rabbitmq/ra#637',
+    file: 'protocol/step-context',
+    from: '            durableIndex: Math.min(durableIndex, kept),\n            unsynced: unsynced.map(({ write, lastIndex }) => ({ write, lastIndex: Math.min(lastIndex, kept) })),',
+    to: '            durableIndex: Math.min(durableIndex, kept),',
+  },
 ];

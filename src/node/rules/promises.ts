@@ -106,6 +106,14 @@ export function noLeaseAfterTransfer(node: string, term: number, hasLease: boole
   return { rule: 'current-leader', nodes: [node], sentence, term };
 }
 
+/** Checks that a node does not vote while a lease that it may have granted is still running. `leaseMs` is null if the cluster has no leases. */
+export function waitsOutLease(node: string, term: number, waitedMs: number, leaseMs: number | null): Verdict {
+  if (leaseMs === null || waitedMs >= leaseMs) return null;
+  const since = `${Math.round(waitedMs)} ms after it started or heard from a leader`;
+  const sentence = `${node} votes in term ${term}, ${since}, though a lease lasts ${Math.round(leaseMs)} ms`;
+  return { rule: 'current-leader', nodes: [node], sentence, term };
+}
+
 /** Checks that a restarted node does not reuse the ID of a request. A late answer to the old request would be taken for that of the new one. */
 export function newRequestId(node: string, requestId: number, highestBefore: number): Verdict {
   if (requestId > highestBefore) return null;

@@ -63,7 +63,7 @@ export class ProtocolWatch {
 
   /** Creates the observer for a node that is starting. `nowMs` reads the node's clock, and `storedLog` the log on its disk, if that is readable. */
   observer(node: NodeId, nowMs: () => number, storedLog: () => KnownLog | null = () => null): NodeObserver {
-    const steps = new StepWatch(node, (broken) => this.#facts.check(broken), storedLog);
+    const steps = new StepWatch(node, nowMs(), (broken) => this.#facts.check(broken), storedLog);
     this.#starting.add(node);
     this.#clocks.set(node, nowMs);
     this.#callers.starting(node);

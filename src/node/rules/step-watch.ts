@@ -2,7 +2,7 @@ import type { BrokenRule } from '../../checker/protocol.ts';
 import type { Effect, Event } from '../../raft/protocol/events.ts';
 import type { Message, NodeId } from '../../raft/protocol/messages.ts';
 import type { State } from '../../raft/protocol/state.ts';
-import { noLeaseAfterTransfer } from './promises.ts';
+import { noLeaseAfterTransfer, waitsOutLease } from './promises.ts';
 import {
   adoptsLaterTerms,
   electionTimer,
@@ -30,6 +30,8 @@ export class StepWatch {
   readonly #node: NodeId;
   readonly #check: (broken: BrokenRule | null) => void;
   readonly #storedLog: () => KnownLog | null;
+  /** The time at which the node last promised a leader not to vote, on its own clock. A start counts, because the node has forgotten its promises. */
+  #promisedMs: number;
   /** The last log index after each write that is not durable yet, oldest first. */
   readonly #unsynced: { readonly write: number; lastIndex: number }[] = [];
   /** The last log index that is durable, judged by the node's writes and not by its own count. Null before the first step. */
@@ -42,9 +44,15 @@ export class StepWatch {
   /** The last term in which the node told another one to take over. */
   #transferTerm = 0;
 
-  /** `storedLog` reads the log on the node's disk, and returns null if that is not possible. */
-  constructor(node: NodeId, check: (broken: BrokenRule | null) => void, storedLog: () => KnownLog | null) {
+  /** `startMs` is the time of the start on the node's clock. `storedLog` reads the log on its disk, and returns null if that is not possible. */
+  constructor(
+    node: NodeId,
+    startMs: number,
+    check: (broken: BrokenRule | null) => void,
+    storedLog: () => KnownLog | null,
+  ) {
     this.#node = node;
+    this.#promisedMs = startMs;
     this.#check = check;
     this.#storedLog = storedLog;
   }
@@ -136,11 +144,14 @@ export class StepWatch {
       const hasEffect = decisive.some((part) => before[part] !== after[part]) || restartsTimer();
       this.#check(ignoredMessage(this.#node, before.term, from, message, hasEffect));
     } else if (message.kind === 'append-entries') {
+      this.#promisedMs = event.nowMs;
       if (!restartsTimer()) breaksTimer(`hears from its leader ${from}, but does not restart its election timer`);
     } else if (message.kind === 'request-vote' && before.role.name !== 'leader') {
       const refuses = effects.some(
         (effect) => effect.type === 'send' && effect.message.kind === 'vote' && !effect.message.granted,
       );
+      if (after.votedFor === from && before.votedFor !== from && !message.transfer)
+        this.#check(waitsOutLease(this.#node, after.term, event.nowMs - this.#promisedMs, after.config.leaseMs));
       if (refuses && restartsTimer()) breaksTimer(`refuses ${from} its vote, but restarts its election timer`);
     }
   }
