@@ -1,6 +1,11 @@
+import { setImmediate } from 'node:timers';
+import { leave } from '../hosted/current.ts';
 import type { SimulatedMachine } from '../system/definition.ts';
 
-/** Pauses virtual time while running work that takes real time. */
+/**
+ * Pauses virtual time while running work that takes real time. The work starts after the current event, outside the simulated process. So it has real
+ * timers, and whatever else this thread does meanwhile is not attributed to that process.
+ */
 export function inRealTime<Value>(
   { clock, eventLoop }: Pick<SimulatedMachine, 'clock' | 'eventLoop'>,
   work: () => Promise<Value>,
@@ -11,9 +16,12 @@ export function inRealTime<Value>(
       clock.setTimer(0, outcome);
       goOn();
     };
-    work().then(
-      (value) => settle(() => resolve(value)),
-      (error: unknown) => settle(() => reject(error)),
-    );
+    setImmediate(() => {
+      leave();
+      work().then(
+        (value) => settle(() => resolve(value)),
+        (error: unknown) => settle(() => reject(error)),
+      );
+    });
   });
 }

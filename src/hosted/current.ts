@@ -50,7 +50,8 @@ export function reportRefusal(error: Error): void {
   current?.refused(error);
 }
 
-function leave(): void {
+/** Ends the turn of the current process. Code that runs from now on belongs to the harness. */
+export function leave(): void {
   try {
     current?.endTurn();
   } finally {

@@ -153,3 +153,41 @@ describe('a virtual process', () => {
     expect(fired).toEqual([]);
   });
 });
+
+describe('a hold', () => {
+  it('stops virtual time before the next event', async () => {
+    const clock = virtualClock();
+    const ran: string[] = [];
+    clock.schedule(1, () => {
+      const goOn = clock.hold();
+      setImmediate(() => {
+        ran.push('real work');
+        goOn();
+      });
+    });
+    clock.schedule(2, () => ran.push('next event'));
+    await clock.run();
+    expect(ran).toEqual(['real work', 'next event']);
+  });
+
+  it('that ends at once does not let real events run inside a simulated process', async () => {
+    const clock = virtualClock();
+    const { process, clock: own } = clock.startProcess('n1');
+    let isInside = false;
+    process.enter = (event) => {
+      isInside = true;
+      event();
+      return () => {
+        isInside = false;
+      };
+    };
+    for (let delayMs = 1; delayMs < 200; delayMs++) own.setTimer(delayMs, () => undefined);
+    const seen: boolean[] = [];
+    clock.schedule(0, () => {
+      setImmediate(() => seen.push(isInside));
+      queueMicrotask(clock.hold());
+    });
+    await clock.run();
+    expect(seen).toEqual([false]);
+  });
+});

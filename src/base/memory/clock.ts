@@ -95,7 +95,7 @@ export function virtualClock(): VirtualClock {
    */
   const runTurn = (untilNs: number, stop: () => boolean): boolean => {
     endTurn();
-    for (let count = 0; count < eventsPerTurn; count++) {
+    for (let count = 0; count < eventsPerTurn && holds === 0; count++) {
       if (continuationsWait) {
         continuationsWait = false;
         return false;
@@ -137,9 +137,11 @@ export function virtualClock(): VirtualClock {
         } catch (error) {
           end(() => reject(error));
         }
-        if (planned === 0 && goOn === plan) plan();
+        if (goOn === plan) plan();
       };
       const plan = (): void => {
+        // A batch that has begun is not topped up. Node would handle real I/O after its remaining turns, the last of which would not clean up.
+        if (planned > 0) return;
         for (; planned < turnsAhead; planned++) setImmediate(turn);
       };
       goOn = plan;
