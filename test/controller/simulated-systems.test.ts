@@ -64,6 +64,13 @@ it('a simulated function has the time, the random numbers and the end of a progr
   });
 });
 
+it('sees that a restarted Node.js service serves again', async () => {
+  const given = { nemeses: ['restart:every=0.5'], timeLimitMs: 1500, rate: 5 };
+  const history = JSON.stringify((await simulated(await loadSystem(gossip), 1, given)).operations);
+  expect(history).toContain('a connection is accepted, serves again');
+  expect(history).not.toContain('does not serve');
+});
+
 it('finds stale reads in an unmodified Node.js service, in the same way again', async () => {
   const system = await loadSystem(gossip);
   const given: Partial<GivenOptions> = { nemeses: ['partition:every=2:for=1.5'] };

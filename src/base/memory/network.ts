@@ -19,6 +19,8 @@ export interface MemoryNetwork {
   host(name: string, process?: VirtualProcess): Network;
   /** Returns the `Sockets` for a process on a host. */
   sockets(host: string, process: VirtualProcess): Sockets;
+  /** Whether a process on the host accepts connections from other hosts at this port of its `Sockets`. */
+  acceptsSockets(host: string, port: number): boolean;
   /** Replaces a host's address. A host's initial address is its name. Methods such as `cut` always identify hosts by name. */
   readdress(host: string, address: string): void;
   /** Cuts the link from `from` to `to`. Each cut needs its own `heal`. */
@@ -247,6 +249,7 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
   return {
     host: (name, process) => portOf(name, process ?? clock.startProcess(name).process),
     sockets: socketsOf,
+    acceptsSockets: (host, port) => hostOf(host).sockets.publicListeners.has(port),
     readdress: (name, address) => {
       assert(!hosts.has(hostAt(address) ?? ''), () => `an address leads to one host: ${address}`);
       const [former = name] = [...readdressed].find(([, host]) => host === name) ?? [];

@@ -283,7 +283,9 @@ export class SimCluster implements Cluster {
     const { state, death, starts } = this.#node(name);
     const observer = this.#world.network.host(observerHost);
     const { host, port } = this.clientAddress(name);
-    const connection = await tryConnect(this.clock, observer, host, port);
+    const tried = await tryConnect(this.clock, observer, host, port);
+    // An ordinary Node.js program listens through `Sockets`, whose ports a connection of `Network` does not reach.
+    const connection = tried === 'refused' && this.#world.network.acceptsSockets(name, port) ? 'accepted' : tried;
     return {
       state,
       detail: state === 'dead' ? death : state,
