@@ -2,7 +2,7 @@
  * An order service with a PostgreSQL server, both as they are, in one process. It places some orders twice:
  *
  *   npm install --prefix examples/orders --ignore-scripts
- *   npx raft-chaos run --system examples/orders.ts --seeds 100 --shrink 2m
+ *   npx raft-chaos run --system examples/orders.ts --backend sim --seeds 100 --shrink 2m
  *
  * The cause: when the answer of the database is lost, the service sends the same `INSERT` again.
  *

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type { Dependency } from '../system/definition.ts';
+import { isDurable } from './postgres/content.ts';
 import { inRealTime } from './real-time.ts';
 
 export interface PostgresOptions {
@@ -13,6 +14,15 @@ export interface PostgresOptions {
   readonly files?: readonly (string | URL)[];
   /** PostgreSQL configuration parameters, such as `{ synchronous_commit: 'off' }`. */
   readonly settings?: Readonly<Record<string, string>>;
+  /**
+   * Whether simulations use the PostgreSQL server that is installed on this machine (version 14 or newer) instead of PGlite. It is slower, but
+   * transactions overlap as in production, with row locks, deadlocks and all isolation levels. Each run starts a private server. Defaults to false.
+   *
+   * `now()`, `current_timestamp`, `random()` and random UUIDs follow from the seed. So do the timeouts for statements, locks, deadlocks and idle
+   * transactions, if they come from `settings`, a connection's parameters or `SET`. PL/pgSQL sees such a timeout or a deadlock as `query_canceled`.
+   * Process IDs, statistics views, the literal `'now'` and `pg_sleep` are real. Disk faults do not reach the server, and a crash loses no commit.
+   */
+  readonly server?: boolean;
 }
 
 const port = 5432;
@@ -38,25 +48,35 @@ exec $as $bin/postgres -D /data/postgres -k /tmp -c 'listen_addresses=*' "$@"`;
 
 /**
  * A PostgreSQL server for use in a system's `dependencies`. Docker runs use the Debian package. Simulations use @electric-sql/pglite, which must be
- * installed separately.
+ * installed separately, unless `server` is set.
  *
  * The server is declared to survive pauses, kills and power cuts. If `settings` turn off `fsync`, `synchronous_commit` or `full_page_writes`, it
  * could lose data, so it is declared to survive only pauses.
  */
 export function postgres(options: PostgresOptions = {}): Required<Pick<Dependency, 'port' | 'simulate'>> & Dependency {
-  const { database = 'postgres', user = 'postgres', settings = {}, files = [], sql: more = '' } = options;
+  const {
+    database = 'postgres',
+    user = 'postgres',
+    settings = {},
+    files = [],
+    sql: more = '',
+    server = false,
+  } = options;
   const sql = [...files.map((file) => readFileSync(file, 'utf8')), more].join('\n');
-  const keepsAll = ['fsync', 'synchronous_commit', 'full_page_writes'].every((name) => settings[name] !== 'off');
   return {
     port,
     image: { packages: ['postgresql'] },
     command: () => ['sh', '-c', startScript, 'postgres', user, database, ...wordsOf(settings)],
     files: () => ({ [startFile]: sql }),
     keep: /^$/,
-    survives: keepsAll ? ['pause', 'kill', 'power'] : ['pause'],
+    survives: isDurable(settings) ? ['pause', 'kill', 'power'] : ['pause'],
     simulate: async (machine) => {
-      const { simulatePostgres } = await inRealTime(machine, () => import('./postgres/simulate.ts'));
-      await simulatePostgres(machine, { port, database, user, sql, settings });
+      const simulate = await inRealTime(machine, async () =>
+        server
+          ? (await import('./postgres/installed/simulate.ts')).simulateInstalledPostgres
+          : (await import('./postgres/simulate.ts')).simulatePostgres,
+      );
+      await simulate(machine, { port, database, user, sql, settings });
     },
   };
 }

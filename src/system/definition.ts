@@ -275,6 +275,11 @@ export interface SimulatedMachine {
    * such as overlapping transactions.
    */
   readonly notTried: (what: string) => void;
+  /**
+   * Returns a value that outlasts the node's restarts, such as a handle to something on the real machine. The node's first call creates it with
+   * `make`, and `discard` is called when the run ends.
+   */
+  readonly forRun: <Kept>(make: () => Kept, discard: (kept: Kept) => void) => Kept;
   /** Writes the node's trace. `append` accepts whole lines, each with a timestamp from `nowNs`. Null if no trace is needed. */
   readonly trace: { nowNs(): number; append(lines: string): void } | null;
   /**

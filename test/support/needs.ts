@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { connectEngine } from '../../src/cluster/docker/engine.ts';
+import { findPrograms } from '../../src/databases/postgres/installed/programs.ts';
 
 /**
  * Checks whether a test can run on this machine. If something is missing, the test is skipped with a message; in CI (`CI=true`) that is
@@ -70,6 +71,16 @@ export function needsProgram(name: string, ...words: readonly string[]): boolean
 export function needsOpenssl(): boolean {
   const { error } = spawnSync('openssl', ['version']);
   return error === undefined || missing(`no openssl: ${error.message}`);
+}
+
+/** Whether a PostgreSQL server is installed. */
+export function needsPostgres(): boolean {
+  try {
+    findPrograms();
+    return true;
+  } catch (thrown) {
+    return missing((thrown as Error).message);
+  }
 }
 
 function missing(what: string): false {

@@ -26,10 +26,17 @@ export async function besidePostgres(file: string, run: PostgresRun = {}): Promi
   const lines: string[] = [];
   const exit = (node: string) => (error: Error) => void lines.push(`${node} has ended: ${error.message}`);
   const host = world.host('db');
+  let kept: { readonly value: unknown; discard(): void } | undefined;
+  const forRun = <Kept>(make: () => Kept, discard: (value: Kept) => void): Kept => {
+    const value = kept === undefined ? make() : (kept.value as Kept);
+    kept = { value, discard: () => discard(value) };
+    return value;
+  };
   const start = (count: number): Promise<unknown> => {
     const ports = host.start();
     const { requestServer: server, requestClient: client } = ports;
     const rest = {
+      forRun,
       trace: null,
       watch: null,
       reached: null,
@@ -55,8 +62,11 @@ export async function besidePostgres(file: string, run: PostgresRun = {}): Promi
       void new Program(machine, { file, environment: {}, arguments: [], start: 1 }).run();
     }
   });
-  await world.clock.run(timeMs * 1e6);
-  await started;
-  host.crash();
+  try {
+    await Promise.all([world.clock.run(timeMs * 1e6), started]);
+  } finally {
+    host.crash();
+    kept?.discard();
+  }
   return lines;
 }

@@ -322,7 +322,7 @@ export class SimCluster implements Cluster {
 
   async stop(): Promise<void> {
     if (this.#stopped) return;
-    for (const node of [...this.#nodes.values(), ...this.#copies]) node.end('killed');
+    for (const node of [...this.#nodes.values(), ...this.#copies]) node.discard();
     this.#stopped = true;
     for (const client of [this.#client, this.#observer]) client?.close();
     if (this.#client !== null) this.#world.host(clientHost).crash();
@@ -363,6 +363,7 @@ export class SimCluster implements Cluster {
       ...{ node: clientHost, start: 1, random: this.#random, trace: null, watch: null, reached: null, exit: fail },
       onTerminate: () => {},
       notTried: () => {},
+      forRun: (make) => make(),
       ...{ ...ports, server: ports.requestServer, client: ports.requestClient },
       get cluster() {
         return getPlan();
@@ -496,9 +497,11 @@ export class SimCluster implements Cluster {
   #makeMachine(name: string, program: SimulatedProgram, observers: Omit<Observers, 'refused' | 'notTried'>): SimNode {
     const refused = (error: Error): void =>
       this.#fail(
-        new UsageError('not-simulated', `${name} cannot be simulated: ${error.message}`, {
-          remedy: 'Run the system in Docker: --backend docker.',
-        }),
+        error instanceof UsageError
+          ? error
+          : new UsageError('not-simulated', `${name} cannot be simulated: ${error.message}`, {
+              remedy: 'Run the system in Docker: --backend docker.',
+            }),
       );
     const notTried = (what: string): void => void this.#notTried.add(what);
     const crashed = (crash: NodeCrash): void => this.#tell(this.#crashListeners, crash);
@@ -536,7 +539,8 @@ export class SimCluster implements Cluster {
 }
 
 async function started(node: SimNode): Promise<void> {
-  await node.start().catch(() => {
+  await node.start().catch((error: unknown) => {
+    if (error instanceof UsageError) throw error;
     throw new ChaosError('node-not-up', `${node.name} did not start: ${node.log}`);
   });
 }

@@ -1,5 +1,6 @@
 import { present } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
+import { UsageError } from '../../base/errors.ts';
 import type { DirectoryContent } from '../../base/memory/file-tree.ts';
 import type { MemoryHost } from '../../base/memory/world.ts';
 import type { Network } from '../../base/network.ts';
@@ -58,6 +59,8 @@ export class SimNode {
   #endInOrder: (() => Promise<unknown>) | null = null;
   /** Callbacks to run when the process exits. Empty unless the program has been asked to terminate. */
   #whenEnded: (() => void)[] = [];
+  /** The value that the program keeps for the whole run, or null if it has none. */
+  #kept: { readonly value: unknown; discard(): void } | null = null;
   readonly #program: SimulatedProgram;
   readonly #observers: Observers;
   readonly #crashed: (crash: NodeCrash) => void;
@@ -121,6 +124,12 @@ export class SimNode {
       eventLoop,
       reached,
       notTried: this.#observers.notTried,
+      forRun: <Kept>(make: () => Kept, discard: (kept: Kept) => void) => {
+        if (this.#kept !== null) return this.#kept.value as Kept;
+        const value = make();
+        this.#kept = { value, discard: () => discard(value) };
+        return value;
+      },
       log: (line: string) => {
         this.log += `${line}\n`;
       },
@@ -146,6 +155,12 @@ export class SimNode {
     this.host.crash();
     this.#isDead(how);
     answerProbes(this.name, this.prober);
+  }
+
+  /** Stops the program for good, at the end of the run. */
+  discard(): void {
+    this.end('killed');
+    this.#kept?.discard();
   }
 
   #isDead(how: string): void {
@@ -187,8 +202,9 @@ export class SimNode {
   endedBy(error: Error): void {
     if (this.state === 'dead') return;
     // `ERR_NOT_SIMULATED` means that the program used something the simulator does not support. That is not a bug in the system under test, so end
-    // the simulation with a usage error.
-    if ((error as { readonly code?: unknown }).code === 'ERR_NOT_SIMULATED') this.#observers.refused(error);
+    // the simulation with a usage error. The same goes for a simulated database that cannot be used on this machine.
+    if (error instanceof UsageError || (error as { readonly code?: unknown }).code === 'ERR_NOT_SIMULATED')
+      this.#observers.refused(error);
     // An ordinary Node.js program may exit with any status after SIGTERM, so that is not a crash. For a node written for the simulator (with
     // `simulate`), an error is a crash even during shutdown, unless the node has given up waiting for a disk that a fault has slowed.
     const mayFail = this.#program.system.program !== undefined || this.host.disk.isWaitingForSlowCall();

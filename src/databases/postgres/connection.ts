@@ -72,6 +72,12 @@ export class PostgresConnection {
   refuse(code: string, text: string): void {
     if (this.#isClosed) return;
     this.#socket.write(errorMessage('FATAL', code, text));
+    this.end();
+  }
+
+  /** Terminates the session. */
+  end(): void {
+    if (this.#isClosed) return;
     this.#socket.end();
     this.#isClosed = true;
     this.#events.closed();
@@ -123,6 +129,17 @@ export class PostgresConnection {
     }
     this.#events.asked(this.#request.splice(0));
   }
+}
+
+/** Returns a client's startup parameters, with `options`, which is a command line, replaced by the settings in it. */
+export function settingsIn(
+  parameters: ReadonlyMap<string, string>,
+): readonly (readonly [name: string, value: string])[] {
+  const { options = '', ...others } = Object.fromEntries(parameters);
+  const words = [...options.matchAll(/(?:-c\s*|--)([\w.]+)=((?:\\.|\S)*)/g)].map(
+    ([, name = '', value = '']) => [name, value.replaceAll(/\\(.)/g, '$1')] as const,
+  );
+  return [...Object.entries(others), ...words];
 }
 
 /** The response sent to a client at the start of its session. */

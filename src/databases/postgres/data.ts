@@ -5,20 +5,13 @@ import { deserialize, serialize } from 'node:v8';
 import { brotliCompress, brotliDecompress, constants } from 'node:zlib';
 import type { PGlite } from '@electric-sql/pglite';
 import type { DiskImage } from '../../base/file-system.ts';
+import { type FirstContent, firstContentUs } from './content.ts';
 import { dataPath, type EngineWorld, importPglite, PostgresEngine, pgliteVersion } from './engine.ts';
-import type { ModuleFiles } from './module.ts';
+import type { MemoryNode, ModuleFiles } from './module.ts';
 import { sessionFunctions } from './session-functions.ts';
 
 /** A server's files, keyed by path relative to the data directory. Each directory precedes its contents. A null value denotes a directory. */
 type DataFiles = ReadonlyMap<string, Uint8Array | null>;
-
-/** A new server's initial contents. */
-export interface FirstContent {
-  readonly database: string;
-  readonly user: string;
-  /** SQL that runs once, before the server is used. */
-  readonly sql: string;
-}
 
 /** Drops `template0`, which accounts for a third of all files. Only `create database` with `template template0` needs it. */
 const unusedDatabase = [
@@ -52,12 +45,9 @@ function filled(files: DataFiles, { database, user, sql }: FirstContent, engine:
   return sql.trim() === '' ? made : changed(made, database, [sql], engine);
 }
 
-/** Starts a server on an in-memory copy of these files, runs the SQL and returns the resulting files. */
+/** Starts a server on these files, runs the SQL and returns the resulting files. The given files must not be used afterwards. */
 function changed(files: DataFiles, database: string, sql: readonly string[], engine: PostgresEngine): DataFiles {
-  const mount = (FS: ModuleFiles) => {
-    writeFiles(FS, files);
-    return () => removeFiles(FS, dataPath);
-  };
+  const mount = (FS: ModuleFiles) => mountInMemory(FS, files);
   engine.start({ world: worldInAdvance(), database, settings: {}, mount });
   for (const statements of sql) {
     engine.prepareFor(statements);
@@ -67,13 +57,13 @@ function changed(files: DataFiles, database: string, sql: readonly string[], eng
 }
 
 /**
- * The environment in which a server's initial files are built. The clock is fixed at the day before simulated time starts, and the random numbers are
+ * The environment in which a server's initial files are built. The clock is fixed, and the random numbers are
  * deterministic, so every thread builds identical files.
  */
 function worldInAdvance(): EngineWorld {
   let state = 1;
   return {
-    wallUs: () => Date.UTC(2026, 10, 30) * 1000,
+    wallUs: () => firstContentUs,
     monotonicNs: () => 0,
     byte: () => {
       state = (Math.imul(state, 1_103_515_245) + 12_345) & 0x7fffffff;
@@ -109,34 +99,32 @@ async function initialized(): Promise<DataFiles> {
   return readFiles(FS, PGlite.paths.PGDATA);
 }
 
-function writeFiles(FS: ModuleFiles, files: DataFiles): void {
-  FS.mkdirTree(dataPath, 0o700);
+/** Mounts an in-memory file system that takes over the files' buffers, and may change them. Returns a function that unmounts it. */
+function mountInMemory(FS: ModuleFiles, files: DataFiles): () => void {
+  FS.mkdirTree(dataPath);
+  FS.mount(FS.lookupPath('/').node.mount.type, {}, dataPath);
+  FS.chmod(dataPath, 0o700);
   for (const [path, content] of files) {
     if (content === null) FS.mkdirTree(`${dataPath}/${path}`, 0o700);
-    else FS.writeFile(`${dataPath}/${path}`, content);
+    else FS.writeFile(`${dataPath}/${path}`, content, { canOwn: true });
   }
+  return () => FS.unmount(dataPath);
 }
 
+/** Returns the files below an in-memory directory, without copying their contents. */
 function readFiles(FS: ModuleFiles, directory: string): DataFiles {
   const files = new Map<string, Uint8Array | null>();
-  const read = (path: string): void => {
-    for (const name of FS.readdir(join(directory, path))) {
-      if (name === '.' || name === '..') continue;
-      const inner = join(path, name);
-      const isDirectory = FS.isDir(FS.stat(join(directory, inner)).mode);
-      files.set(inner, isDirectory ? null : FS.readFile(join(directory, inner)));
-      if (isDirectory) read(inner);
+  const read = ({ contents, usedBytes = 0, mode }: MemoryNode, path: string): void => {
+    if (!FS.isDir(mode)) {
+      const bytes = (contents as Uint8Array | null) ?? new Uint8Array(0);
+      files.set(path, new Uint8Array(bytes.buffer, bytes.byteOffset, usedBytes));
+      return;
     }
+    if (path !== '') files.set(path, null);
+    for (const [name, node] of Object.entries(contents ?? {})) read(node, join(path, name));
   };
-  read('');
+  read(FS.lookupPath(directory).node, '');
   return files;
-}
-
-function removeFiles(FS: ModuleFiles, directory: string): void {
-  for (const [path, content] of [...readFiles(FS, directory)].reverse()) {
-    if (content === null) FS.rmdir(join(directory, path));
-    else FS.unlink(join(directory, path));
-  }
 }
 
 /** Converts the files to an image for the simulated disk. */

@@ -31,6 +31,15 @@ export interface ModuleNode {
   stream_ops: object;
 }
 
+/** A file or directory in Emscripten's in-memory file system. */
+export interface MemoryNode {
+  readonly mode: number;
+  /** A directory's entries by name, or a buffer that begins with a file's `usedBytes` bytes. */
+  readonly contents: Readonly<Record<string, MemoryNode>> | Uint8Array | null;
+  readonly usedBytes?: number;
+  readonly mount: { readonly type: { mount(): ModuleNode } };
+}
+
 export interface ModuleStream {
   readonly fd: number;
   readonly node: ModuleNode;
@@ -51,11 +60,9 @@ export interface ModuleFiles {
   mount(type: { mount(): ModuleNode }, options: object, path: string): void;
   unmount(path: string): void;
   mkdirTree(path: string, mode?: number): void;
-  readdir(path: string): readonly string[];
-  stat(path: string): { readonly mode: number };
+  chmod(path: string, mode: number): void;
+  lookupPath(path: string): { readonly node: MemoryNode };
   createDevice(directory: string, name: string, read: () => number): void;
-  readFile(path: string): Uint8Array;
-  writeFile(path: string, content: Uint8Array): void;
+  writeFile(path: string, content: Uint8Array, options?: { readonly canOwn: boolean }): void;
   unlink(path: string): void;
-  rmdir(path: string): void;
 }

@@ -10,7 +10,7 @@ import {
   splitMessages,
   textsIn,
 } from '../../hosted/postgres-messages.ts';
-import { PostgresConnection, processOf, welcome } from './connection.ts';
+import { PostgresConnection, processOf, settingsIn, welcome } from './connection.ts';
 import type { PostgresEngine } from './engine.ts';
 import { PostgresSession, type SessionRequest } from './session.ts';
 import { lockWaitCode } from './session-functions.ts';
@@ -98,7 +98,7 @@ export class PostgresServer {
 
   #open(connection: PostgresConnection, parameters: ReadonlyMap<string, string>): void {
     const { user, database, log } = this.#parts;
-    const { user: asked = user, database: wanted = asked, options = '', ...others } = Object.fromEntries(parameters);
+    const { user: asked = user, database: wanted = asked } = Object.fromEntries(parameters);
     if (wanted !== database) {
       log(`FATAL:  database "${wanted}" does not exist`);
       connection.refuse('3D000', `database "${wanted}" does not exist; this simulated server has only "${database}"`);
@@ -109,11 +109,8 @@ export class PostgresServer {
       connection.refuse('53300', 'sorry, too many clients already');
       return;
     }
-    const words = [...options.matchAll(/(?:-c\s*|--)([\w.]+)=((?:\\.|\S)*)/g)].map(
-      ([, name = '', value = '']) => [name, value.replaceAll(/\\(.)/g, '$1')] as const,
-    );
-    const settings = [...Object.entries(others), ...words].filter(
-      ([name]) => !/^(client_encoding|replication|_pq_)/.test(name),
+    const settings = settingsIn(parameters).filter(
+      ([name]) => !/^(user$|database$|client_encoding|replication|_pq_)/.test(name),
     );
     if (asked !== user) settings.unshift(['session_authorization', asked]);
     this.#lastSession += 1;

@@ -1,7 +1,8 @@
 import type { SimulatedMachine } from '../../system/definition.ts';
 import { inRealTime } from '../real-time.ts';
 import { tracedSockets } from '../traced-sockets.ts';
-import { type FirstContent, firstFiles } from './data.ts';
+import { type DescribedServer, wallUsOf } from './content.ts';
+import { firstFiles } from './data.ts';
 import { mountFiles } from './disk.ts';
 import { dataPath, PostgresEngine } from './engine.ts';
 import { PostgresServer } from './server.ts';
@@ -12,11 +13,7 @@ const idle: PostgresEngine[] = [];
 /** Starts a PostgreSQL server on a simulated machine. Resolves once the server is accepting connections. */
 export async function simulatePostgres(
   machine: SimulatedMachine,
-  {
-    port,
-    settings,
-    ...content
-  }: FirstContent & { readonly port: number; readonly settings: Readonly<Record<string, string>> },
+  { port, settings, ...content }: DescribedServer,
 ): Promise<void> {
   const { clock, eventLoop, files } = machine;
   const random = machine.random.fork(`postgres on ${machine.node}, start ${machine.start}`);
@@ -33,7 +30,7 @@ export async function simulatePostgres(
     diskError = error;
   };
   const world = {
-    wallUs: () => clock.wallMs() * 1000 + Math.floor((clock.nowNs() % 1e6) / 1000),
+    wallUs: () => wallUsOf(clock),
     monotonicNs: () => clock.nowNs(),
     byte: () => random.integer(0, 255),
     log: (line: string) => machine.log(line),
@@ -44,7 +41,7 @@ export async function simulatePostgres(
   const ended = (error: Error): void => machine.exit(new Error(error.message, { cause: diskError ?? error }));
   const waited = (): void =>
     machine.notTried(
-      `transactions on ${machine.node} did not overlap after their first write, even if they used different rows`,
+      `transactions on ${machine.node} did not overlap after their first write, even if they used different rows; with postgres({ server: true }) they do`,
     );
   const sockets = tracedSockets(machine);
   new PostgresServer({ engine, clock, sockets, port, database, user, log: machine.log, waited, ended });

@@ -1,0 +1,112 @@
+/**
+ * An installed server knows only the real clock and real randomness. This module replaces the parts of SQL that would show them, so that a seed
+ * always gives the same history.
+ */
+
+/** The file in the data directory that holds the virtual time. */
+export const clockFile = 'raft-chaos-clock';
+
+const timeDigits = 20;
+
+/** Three readings of the virtual clock, in microseconds since the Unix epoch: the start of the transaction, the start of the statement, and now. */
+export type SqlTimes = readonly [transactionUs: number, statementUs: number, nowUs: number];
+
+export function clockText(times: SqlTimes): string {
+  return times.map((timeUs) => String(timeUs).padStart(timeDigits)).join('');
+}
+
+/** The functions that read the clock, each with the position of its reading in `SqlTimes`. */
+const timeFunctions = { now: 0, transaction_timestamp: 0, statement_timestamp: 1, clock_timestamp: 2 };
+
+/** The keywords that read the clock, each with its type. They cannot be redefined, so `virtualSql` turns them into calls of functions. */
+const timeKeywords = {
+  ...{ current_timestamp: 'timestamptz', localtimestamp: 'timestamp', current_time: 'timetz', localtime: 'time' },
+  current_date: 'date',
+};
+
+/** The clock is mixed in, so that IDs are unique even if an application calls `setseed`. */
+const uuidBody = `returns uuid language sql volatile security definer as $body$ select overlay(overlay(
+  md5(random()::text || random()::text || pg_read_file('${clockFile}')) placing '4' from 13) placing '8' from 17)::uuid $body$`;
+
+/** SQL that makes a new database use the virtual clock, and derive UUIDs from `random()`, which is seeded in each session. */
+export const virtualFunctions = [
+  ...Object.entries(timeFunctions).flatMap(([name, place]) => [
+    `alter function pg_catalog.${name}() rename to real_${name}`,
+    `create function pg_catalog.${name}() returns timestamptz language sql ${place === 2 ? 'volatile' : 'stable'} security definer as $$
+      select timestamptz 'epoch' + pg_read_file('${clockFile}', ${place * timeDigits}, ${timeDigits})::int8 * interval '1 microsecond' $$`,
+  ]),
+  ...Object.entries(timeKeywords).map(([name, type]) => {
+    const rounded = [0, 1, 2, 3, 4, 5].map((digits) => `when ${digits} then now()::${type}(${digits})`).join(' ');
+    const value = type === 'date' ? 'now()::date' : `case $1 ${rounded} else now()::${type} end`;
+    return `create function pg_catalog."${name}"(int default 6) returns ${type} language sql stable as $$ select ${value} $$`;
+  }),
+  'alter function pg_catalog.gen_random_uuid() rename to real_gen_random_uuid',
+  `create function pg_catalog.gen_random_uuid() ${uuidBody}`,
+  `create function pg_catalog.seed_extensions() returns event_trigger language plpgsql security definer as $$
+    declare name text;
+    begin
+      for name in select oid::regprocedure from pg_proc where proname in ('uuid_generate_v4', 'gen_random_uuid') and probin is not null loop
+        execute 'create or replace function ' || name || $rest$ ${uuidBody} $rest$;
+      end loop;
+    end $$`,
+  `create event trigger seed_extensions on ddl_command_end when tag in ('CREATE EXTENSION') execute function seed_extensions()`,
+].join(';\n');
+
+/** The timeouts that the simulation applies in virtual time, with their default values. */
+export const defaultTimeouts = {
+  ...{ deadlock_timeout: '1s', lock_timeout: '0', statement_timeout: '0' },
+  idle_in_transaction_session_timeout: '0',
+};
+
+export type TimeoutName = keyof typeof defaultTimeouts;
+
+/** Returns the name under which the real server knows a setting. A timeout gets a name without a meaning, so that it never expires in real time. */
+export function realSetting(name: string): string {
+  return Object.hasOwn(defaultTimeouts, name) ? `virtual.${name}` : name;
+}
+
+const unitsMs: Readonly<Record<string, number>> = { us: 0.001, s: 1000, min: 60_000, h: 3_600_000, d: 86_400_000 };
+
+/** Converts the value of a timeout, such as `'2s'`, to milliseconds. Zero means that there is no timeout. */
+export function timeoutMsOf(value: string): number {
+  const [, amount = '0', unit = ''] = /(\d*\.?\d+)\s*([a-z]*)/.exec(value) ?? [];
+  return Number(amount) * (unitsMs[unit] ?? 1);
+}
+
+/** A `SET` or `RESET` of a timeout. `value` is null if the timeout returns to the session's initial value. */
+export interface TimeoutChange {
+  readonly name: string;
+  readonly value: string | null;
+  /** Whether the change ends with the transaction. */
+  readonly isLocal: boolean;
+}
+
+/** Matches the parts of SQL that `virtualSql` replaces, as well as comments and quoted text, so that nothing inside them is matched. */
+const parts = new RegExp(
+  [
+    String.raw`--.*|/\*[\s\S]*?\*/|\be'(?:[^'\\]|\\[\s\S]|'')*'|'[^']*'|"[^"]*"`,
+    // Text in dollar quotes is data, unless it is the body of a function.
+    String.raw`(?<code>\b(?:as|do)\s+)?(?<quote>\$(?:[a-z_]\w*)?\$)(?<body>[\s\S]*?)\k<quote>`,
+    String.raw`\b(?<keyword>${Object.keys(timeKeywords).join('|')})\b(?<!(?:\.|\bas\s+)\w+)(?<call>\s*\()?`,
+    String.raw`\b(?<timeout>${Object.keys(defaultTimeouts).join('|')})\b` +
+      String.raw`(?<=(?:^|;|\*/|--.*\n)\s*(?<verb>set|reset|show)\s+(?:(?<local>local)\s+|session\s+)?\w+)` +
+      String.raw`(?:(?=\s*(?:=|to\b)\s*(?<value>'[^']*'|\d+))|)`,
+  ].join('|'),
+  'gi',
+);
+
+/** Rewrites SQL so that it does not depend on real time. Also returns the changes of timeouts that it makes. */
+export function virtualSql(given: string): { readonly sql: string; readonly changes: readonly TimeoutChange[] } {
+  const changes: TimeoutChange[] = [];
+  const sql = given.replace(parts, (part, ...rest) => {
+    const groups = rest.at(-1) as Readonly<Record<string, string | undefined>>;
+    const { code, quote, body = '', keyword, call = '()', timeout, verb, local, value = null } = groups;
+    if (code !== undefined) return `${code}${quote}${virtualSql(body).sql}${quote}`;
+    if (keyword !== undefined) return `"${keyword.toLowerCase()}"${call}`;
+    if (timeout === undefined) return part;
+    const name = timeout.toLowerCase();
+    if (verb?.toLowerCase() !== 'show') changes.push({ name, value, isLocal: local !== undefined });
+    return realSetting(name);
+  });
+  return { sql, changes };
+}

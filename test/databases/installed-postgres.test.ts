@@ -1,0 +1,103 @@
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { describe, expect, it } from 'vitest';
+import { completeOptions } from '../../src/controller/options.ts';
+import { simulateRun } from '../../src/controller/simulation.ts';
+import { loadSystem } from '../../src/controller/user-module.ts';
+import { findPrograms } from '../../src/databases/postgres/installed/programs.ts';
+import { virtualSql } from '../../src/databases/postgres/installed/virtual-sql.ts';
+import { isLong } from '../support/long.ts';
+import { needsPostgres } from '../support/needs.ts';
+import { besidePostgres } from '../support/postgres-world.ts';
+
+const programAt = (name: string): string => join(import.meta.dirname, 'programs', name);
+
+it('says how to install a server if there is none', () => {
+  const expected = { name: 'UsageError', code: 'no-postgres', remedy: expect.stringContaining('apt install') };
+  expect(() => findPrograms([import.meta.dirname])).toThrow(expect.objectContaining(expected));
+});
+
+it.each([
+  ['select CURRENT_TIMESTAMP, localtime(3)', 'select "current_timestamp"(), "localtime"(3)'],
+  ['do $x$ begin perform current_date; end $x$', 'do $x$ begin perform "current_date"(); end $x$'],
+  ["BEGIN; SET LOCAL lock_timeout = '1s'", "BEGIN; SET LOCAL virtual.lock_timeout = '1s'"],
+  [`select 'it''s current_date', e'\\' current_date', $$current_date$$, "current_date" -- current_date`, null],
+  ['select t.current_date, 1 as localtime, my_current_date', null],
+  ['update jobs set lock_timeout = 5', null],
+])('rewrites only what reads the real clock: %s', (given, expected) => {
+  expect(virtualSql(given).sql).toBe(expected ?? given);
+});
+
+describe.skipIf(!needsPostgres())('an installed server', () => {
+  const server = true;
+
+  it('lets transactions overlap, in virtual time and repeatably', async () => {
+    const lines = await besidePostgres(programAt('overlaps.mjs'), { server });
+    expect(lines).toEqual([
+      'different rows: ["ok 0","ok 0"]',
+      'deadlock: ["40P01 10","ok 8"]',
+      'skip locked: [1,2]',
+      'lock timeout: "55P03 3"',
+      'statement timeout: "57014 5"',
+      'idle transaction: "ok 20"',
+      'write skew, repeatable read: ["ok 0","ok 0"]',
+      'write skew, serializable: ["ok 0","40001 0"]',
+      'times: [7,0,"current_date"]',
+      expect.stringContaining('follows from the seed'),
+    ]);
+    for (let left = isLong ? 10 : 1; left > 0; left--) {
+      expect(await besidePostgres(programAt('overlaps.mjs'), { server })).toEqual(lines);
+    }
+  });
+
+  it.runIf(isLong)('tells clients the same as PGlite, where PGlite can', async () => {
+    const clients = programAt('clients.mjs');
+    expect(await besidePostgres(clients, { server })).toEqual(await besidePostgres(clients));
+  });
+
+  it.runIf(isLong).each([1, 2, 3])(
+    'keeps all acknowledged rows through kills and power cuts: seed %i',
+    async (seed) => {
+      const ends = [
+        [1500 + 37 * seed, 'powerLoss'],
+        [3100 + 53 * seed, 'crash'],
+      ] as const;
+      const sql = 'create table rows (value int)';
+      expect(await besidePostgres(programAt('writer.mjs'), { server, seed, sql, ends })).toEqual(['true 0']);
+    },
+  );
+
+  it.runIf(isLong).each([
+    [{ sql: 'create tabel' }, 'bad-system', 'syntax error at or near "tabel"'],
+    [{ settings: { work_mem: 'much' } }, 'not-simulated', 'invalid value for parameter "work_mem"'],
+  ])('says what is wrong with %j', async (options, code, text) => {
+    const run = besidePostgres(programAt('writer.mjs'), { server, ...options });
+    await expect(run).rejects.toMatchObject({ name: 'UsageError', code, message: expect.stringContaining(text) });
+  });
+
+  it.runIf(isLong)('finds the counts that the example loses, and none with FOR UPDATE', async () => {
+    const system = await loadSystem(join(import.meta.dirname, '../../examples/counts.ts'));
+    const run = (read: string) => {
+      const load = { timeLimitMs: 3000, rate: 60, linkLatencyUs: [5000, 10_000] } as const;
+      const given = { backend: 'sim', system, systemOptions: { read }, nemeses: ['kill:nodes=db'], ...load } as const;
+      return simulateRun(completeOptions(given, 1), { system: system.definition });
+    };
+    expect((await run('plain')).results.anomalies.map(({ kind }) => kind)).toContain('out-of-bounds');
+    const locked = await run('for-update');
+    expect(locked.results.valid).toBe(true);
+    expect((await run('for-update')).historySha256).toBe(locked.historySha256);
+  });
+
+  it.runIf(isLong).each(['SIGINT', 'SIGKILL'] as const)('leaves nothing behind after %s', async (signal) => {
+    const child = spawn(process.execPath, [programAt('stopped-backend.mjs')], { detached: true });
+    const [directory] = (await once(createInterface(child.stdout), 'line')) as [string];
+    const processes = (): string => spawnSync('pgrep', ['-f', directory], { encoding: 'utf8' }).stdout;
+    expect(processes()).not.toBe('');
+    process.kill(-Number(child.pid), signal);
+    await expect.poll(() => existsSync(dirname(directory)), { timeout: 30_000 }).toBe(false);
+    expect(processes()).toBe('');
+  });
+});
