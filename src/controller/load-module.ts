@@ -19,8 +19,10 @@ export async function loadModule(option: string, path: string): Promise<unknown>
   }
   if (file.endsWith('.json')) return readJson(option, path);
   const { createJiti } = await import('jiti');
-  // Disable the loader's on-disk cache, because the cache folder may be shared with other users on this machine.
-  const loader = createJiti(file, { fsCache: false, virtualModules: Object.fromEntries(await ownModules()) });
+  const { translationFolder } = await import('../hosted/translated-code.ts');
+  // The loader's default cache folder may be shared with other users on this machine. With a cache, the compiler need not even be loaded.
+  const fsCache = translationFolder() ?? false;
+  const loader = createJiti(file, { fsCache, virtualModules: Object.fromEntries(await ownModules()) });
   let loaded: object;
   try {
     loaded = await loader.import<object>(file);

@@ -57,7 +57,7 @@ function translatorVersion(): string {
  * Returns the translation cache directory, or null if it is unusable. The cached files are executed, so the directory must not be writable by other
  * users.
  */
-function translationFolder(): string | null {
+export function translationFolder(): string | null {
   const user = process.getuid?.();
   if (user === undefined) return null;
   const folder = join(tmpdir(), `raft-chaos-translations-${user}`);

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
+import { setFlagsFromString } from 'node:v8';
 import type { PGliteOptions } from '@electric-sql/pglite';
 import { present } from '../../base/assert.ts';
 import { UsageError } from '../../base/errors.ts';
@@ -25,6 +26,12 @@ const usedExtensions = new Set<string>();
 const jumpStatus = 100;
 /** The value that `main` returns when the server is ready for requests. */
 const readyStatus = 99;
+
+/**
+ * How many bytes of a WebAssembly function's code must have been executed before V8 optimizes the function. With V8's default, optimizing PostgreSQL
+ * takes seconds of processor time, which is more than it saves in most simulations.
+ */
+const optimizeAfterBytes = 200_000_000;
 
 /** Settings that make PostgreSQL run as a single process. They override the user's settings. */
 const ownSettings = {
@@ -96,6 +103,7 @@ export class PostgresEngine {
   /** Loads PostgreSQL. This takes about half a second, so engines are reused. */
   static async load(): Promise<PostgresEngine> {
     const { PGlite } = await importPglite();
+    setFlagsFromString(`--wasm-tiering-budget=${optimizeAfterBytes}`);
     const place = new Place();
     const options: PGliteOptions & { readonly noInitDb: boolean } = {
       noInitDb: true,
