@@ -46,6 +46,9 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
       'write skew, repeatable read: ["ok 0","ok 0"]',
       'write skew, serializable: ["ok 0","40001 0"]',
       'times: [7,0,"current_date"]',
+      'pages: 5',
+      'copied: 33',
+      'cancelled: "57014 1"',
       expect.stringContaining('follows from the seed'),
     ]);
     for (let left = isLong ? 10 : 1; left > 0; left--) {

@@ -56,6 +56,26 @@ await b.query('commit');
 const { current_timestamp: begun, clock_timestamp: now, localtime: text } = times[0];
 say('times', [Math.round((now - begun) / 100), Math.round((Date.now() - now) / 100), text]);
 
+// With `rows`, the driver fetches a few rows at a time, and ends each request with `Flush` instead of `Sync`.
+say('pages', (await c.query({ text: 'select generate_series(1, 5)', rows: 2 })).rows.length);
+await new Promise((resolve) => {
+  const copy = new pg.Query('copy counts from stdin', resolve);
+  copy.handleCopyInResponse = (connection) => {
+    connection.sendCopyFromChunk(Buffer.from('3\t33\n'));
+    connection.endCopyFrom();
+  };
+  c.query(copy);
+});
+say('copied', await oneOf(c, 'select value from counts where id = 3'));
+
+await b.query('begin; lock counts');
+const cancelled = timed(update(c, 1));
+await sleep(100);
+const canceller = new pg.Connection();
+canceller.on('connect', () => canceller.cancel(c.processID, c.secretKey)).connect(5432, 'db');
+say('cancelled', await cancelled);
+await b.query('rollback');
+
 await c.query('create extension "uuid-ossp"; create table turns (id serial, name int)');
 await c.query('begin; select pg_advisory_xact_lock(1)');
 const waiters = await Promise.all([1, 2, 3, 4].map(() => connect()));
