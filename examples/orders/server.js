@@ -26,7 +26,8 @@ async function retrying(work, attempts = 5) {
 
 // The correction: the database itself keeps a second order with the same key away.
 const isUnique = KEYS === 'unique';
-if (isUnique) await retrying(() => pool.query('CREATE UNIQUE INDEX IF NOT EXISTS once ON orders (key)'));
+// An instance that starts while the database is away waits for it.
+if (isUnique) await retrying(() => pool.query('CREATE UNIQUE INDEX IF NOT EXISTS once ON orders (key)'), Infinity);
 const insert = `INSERT INTO orders (key, item) VALUES ($1, $2) ${isUnique ? 'ON CONFLICT (key) DO NOTHING' : ''}`;
 
 const app = express().use(express.json());
