@@ -40,6 +40,8 @@ async function swarm() {
     ...['run', '--system', system, '--option', 'keys=unique', '--backend', 'sim', '--runs-dir', folder],
     ...['--time-limit', '10', '--rate', rate, '--seed', '1', '--seeds', runs],
   ]);
+  // After an invalid or failed run, the swarm ends early, so the figures would be wrong.
+  if (status === 1 || status > 2) return status;
   const { user, system: kernel } = process.cpuUsage();
   const runS = (user + kernel) / 1e6 / runs;
   const perMinute = Math.round((60_000 * runs) / performance.now());
