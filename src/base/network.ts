@@ -98,6 +98,8 @@ export interface ApiRequest {
   readonly path: string;
   /** The JSON body of a POST. */
   readonly body?: unknown;
+  /** HTTP headers for a server under test, such as `authorization`. A `RequestServer` need not pass them to its handler. */
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 export interface ApiResponse {

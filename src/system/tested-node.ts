@@ -34,17 +34,17 @@ export class TestedNode {
     return this.#ports.reach(node, port);
   }
 
-  /** Sends an HTTP GET request and resolves to the JSON response body. Rejects with the same errors as `post`. */
-  get<Body>(path: string): Promise<Body> {
-    return this.#request({ method: 'GET', path });
+  /** Sends an HTTP GET request. Resolves and rejects like `post`. */
+  get<Body>(path: string, headers?: ApiRequest['headers']): Promise<Body> {
+    return this.#request({ method: 'GET', path, ...(headers && { headers }) });
   }
 
   /**
-   * Sends an HTTP POST request with a JSON body and resolves to the JSON response body. Rejects with `Refused` if nothing was sent, with a
-   * `ResponseError` if the status is not 2xx, and otherwise with the underlying error, such as a timeout.
+   * Sends an HTTP POST request with a JSON body. Resolves to the parsed response body, or to its text if it is not JSON. Rejects with `Refused` if
+   * nothing was sent, with a `ResponseError` if the status is not 2xx, and otherwise with the underlying error, such as a timeout.
    */
-  post<Body>(path: string, body: unknown): Promise<Body> {
-    return this.#request({ method: 'POST', path, body });
+  post<Body>(path: string, body: unknown, headers?: ApiRequest['headers']): Promise<Body> {
+    return this.#request({ method: 'POST', path, body, ...(headers && { headers }) });
   }
 
   /** Creates a promise, like `new Promise`. In a simulation, virtual time does not advance until the code awaiting the promise has run. */

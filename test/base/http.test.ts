@@ -1,4 +1,5 @@
-import { connect, createServer, type Server, type Socket } from 'node:net';
+import { createServer as createHttpServer } from 'node:http';
+import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type Clock, promised, sleep } from '../../src/base/clock.ts';
 import type { ChaosError } from '../../src/base/errors.ts';
@@ -6,6 +7,7 @@ import type { Address, ApiRequest } from '../../src/base/network.ts';
 import { realClock } from '../../src/base/real/clock.ts';
 import { httpRequestClient } from '../../src/base/real/request-client.ts';
 import { httpRequestServer } from '../../src/base/real/request-server.ts';
+import { TestedNode } from '../../src/system/tested-node.ts';
 
 const clock = realClock();
 const HOST = '127.0.0.1';
@@ -43,7 +45,9 @@ function client(ownClock = clock) {
     );
 }
 
-const jsonAnswer = (json: string): string => `HTTP/1.1 200 OK\r\ncontent-length: ${json.length}\r\n\r\n${json}`;
+const answerOf = (type: string, text: string): string =>
+  `HTTP/1.1 200 OK\r\ncontent-type: ${type}\r\ncontent-length: ${text.length}\r\n\r\n${text}`;
+const jsonAnswer = (json: string): string => answerOf('application/json', json);
 
 describe('httpRequestClient', () => {
   it.each([
@@ -51,6 +55,8 @@ describe('httpRequestClient', () => {
     ['an answer without content', 'HTTP/1.1 204 No Content\r\n\r\n', { status: 204, body: null }],
     ['an answer that is not JSON', jsonAnswer('<html>'), 'bad-response'],
     ['an empty answer', jsonAnswer(''), 'bad-response'],
+    ['the text of a health check', answerOf('text/plain', 'OK'), { status: 200, body: 'OK' }],
+    ['a status without a body', 'HTTP/1.1 201 Created\r\ncontent-length: 0\r\n\r\n', { status: 201, body: '' }],
     [
       'an answer that is not UTF-8',
       Buffer.concat([Buffer.from(jsonAnswer('"??"').slice(0, -3)), Buffer.of(0xff, 0xff, 0x22)]),
@@ -62,6 +68,24 @@ describe('httpRequestClient', () => {
   ])('takes %s as what it is', async (_title, bytes, outcome) => {
     const address = await rawServer((socket) => socket.end(bytes));
     expect(await client()(address)).toEqual(outcome);
+  });
+
+  it('sends the headers that a client of a system gives to its node', async () => {
+    const server = createHttpServer(({ headers }, response) => response.end(`${headers['x-key']}`));
+    await new Promise<void>((resolve) => void server.listen(0, HOST, resolve));
+    const address = { host: HOST, port: (server.address() as AddressInfo).port };
+    const requests = httpRequestClient(clock);
+    atEnd.push(requests.close, () => server.close());
+    const node = new TestedNode(
+      'n1',
+      {
+        ...{ clock, clientAddress: () => address, reach: async () => address },
+        call: (_node, ...call) => requests.call(address, ...call),
+      },
+      2000,
+    );
+    expect(await node.get('/', { 'x-key': 'one' })).toBe('one');
+    expect(await node.post('/', {}, { 'x-key': 'two' })).toBe('two');
   });
 
   it('takes the reset of a new connection as lost: the request may have left', async () => {

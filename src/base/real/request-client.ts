@@ -70,8 +70,10 @@ function startCall(
     port: address.port,
     method: request.method,
     path: request.path,
-    headers:
-      body === undefined ? {} : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) },
+    headers: {
+      ...(body === undefined ? {} : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) }),
+      ...request.headers,
+    },
   });
   // On timeout, let Node process pending I/O once before failing the call. If this process was busy, the response may have arrived in time and just
   // not been read yet.
@@ -115,9 +117,22 @@ function readBody(response: IncomingMessage, done: Callback<ApiResponse>): void 
       const text = new TextDecoder('utf-8', { fatal: true }).decode(Buffer.concat(chunks));
       const { statusCode: status = 0 } = response;
       // A response with status 204 (No Content) has no body.
-      done(success({ status, body: status === 204 ? null : (JSON.parse(text) as unknown) }));
+      done(success({ status, body: status === 204 ? null : bodyOf(text, response.headers['content-type']) }));
     } catch (error) {
       done(failure(new ChaosError('bad-response', 'the answer is not JSON', { cause: error })));
     }
   });
+}
+
+/**
+ * Parses a response body as JSON. Other bodies are returned as text, such as the `OK` of a health check, an empty `201 Created` or an error page.
+ * Throws if the content type promises JSON and the body is something else.
+ */
+function bodyOf(text: string, contentType = ''): unknown {
+  try {
+    return JSON.parse(text);
+  } catch (error) {
+    if (contentType.includes('json')) throw error;
+    return text;
+  }
 }
