@@ -13,13 +13,11 @@ export const composeFiles = ['compose.yaml', 'compose.yml', 'docker-compose.yml'
  */
 export function systemOfCompose(path: string, text: string, environment: NodeJS.ProcessEnv): string {
   const { name, services } = composeProject(path, text, environment);
-  const needs = new Map(services.map((service) => [service.name, service.needs]));
-  const isNeeded = (name: string): boolean => [...needs.values()].some((all) => all.includes(name));
+  const isNeeded = ({ name, isStore }: ComposeService): boolean =>
+    isStore || services.some((other) => other.name !== name && other.needs.includes(name));
   // Assume that clients talk to the services that no other service depends on, such as an API but not its database. If every service is a dependency
   // of another, assume that clients talk to all of them.
-  const serving = services.some((one) => !isNeeded(one.name))
-    ? services.filter((one) => !isNeeded(one.name))
-    : services;
+  const serving = services.every(isNeeded) ? services : services.filter((one) => !isNeeded(one));
   const dependencies = services.filter((service) => !serving.includes(service)).flatMap(({ nodes }) => nodes);
   const port = serving.find((service) => service.port !== null)?.port ?? null;
   const health = serving.find(({ healthPath }) => healthPath !== null)?.healthPath ?? null;
@@ -36,7 +34,7 @@ ${health === null ? '' : `  ready: { node: (node) => node.get(${quoted(health)})
   clients: {
     // Change these two to requests of your service: one that must take effect exactly once, and one that shows which have. A key is a text that
     // nobody has used before. Throw \`new Refused(reason)\` only if a request certainly had no effect. Other workloads: docs/workloads.md.
-    // A request with headers of its own: await fetch('http://' + node.host + ':' + node.port + '/orders', { headers }). Throw if it fails.
+    // Headers come last: node.post('/orders', { item: 'tea' }, { 'idempotency-key': key }).
     requests: (node) => ({
       request: (key) => node.post('/orders', { key }),
       effects: async () => (await node.get<{ key: string }[]>('/orders')).map(({ key }) => key),
@@ -50,7 +48,10 @@ interface ComposeService {
   readonly name: string;
   /** The node names for this service's containers. */
   readonly nodes: readonly string[];
+  /** The services in its `depends_on`, and the hosts in the URLs of its environment. */
   readonly needs: readonly string[];
+  /** Whether its name or its image is that of a database or a queue. Many files have no `depends_on`. */
+  readonly isStore: boolean;
   readonly port: number | null;
   readonly healthPath: string | null;
 }
@@ -86,7 +87,13 @@ function composeProject(path: string, text: string, environment: NodeJS.ProcessE
   return { name, services: running.map(([service, fields]) => serviceOf(service, fields)) };
 }
 
-function serviceOf(name: string, { deploy, scale, depends_on, ports, expose, healthcheck }: Fields): ComposeService {
+/** Matches the usual names of databases and queues, also as images such as `bitnami/redis:7`. */
+const storeName =
+  /(^|\/)(db|database|cache|postgres(ql)?|mysql|mariadb|mongo(db)?|redis|valkey|memcached|rabbitmq|kafka|nats)([:@]|$)/;
+
+function serviceOf(name: string, fields: Fields): ComposeService {
+  const { image, environment = {}, deploy, scale, depends_on, ports, expose, healthcheck } = fields;
+  const hosts = [...JSON.stringify(environment).matchAll(/:\/\/(?:[^@/"]*@)?([\w.-]+)/g)].map(([, host = '']) => host);
   const count = Number((isRecord(deploy) ? deploy['replicas'] : scale) ?? 1);
   const health = /https?:\/\/(?:localhost|127\.0\.0\.1)(?::(\d+))?(\/[^\s"',\]|]*)?/.exec(
     isRecord(healthcheck) ? JSON.stringify(healthcheck['test'] ?? '') : '',
@@ -97,7 +104,8 @@ function serviceOf(name: string, { deploy, scale, depends_on, ports, expose, hea
   return {
     name,
     nodes: count > 1 ? Array.from({ length: count }, (_, place) => `${name}-${place + 1}`) : [name],
-    needs: isRecord(depends_on) ? Object.keys(depends_on) : listed(depends_on).map(String),
+    needs: [...(isRecord(depends_on) ? Object.keys(depends_on) : listed(depends_on).map(String)), ...hosts],
+    isStore: storeName.test(name) || storeName.test(String(image)),
     port,
     healthPath: health === null ? null : (health[2] ?? '/'),
   };

@@ -1,6 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { systemOfCompose } from '../../src/cli/compose-system.ts';
 import { loadSystem } from '../../src/controller/user-module.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
@@ -51,6 +52,15 @@ it('writes the system of a compose file, with all that the file tells', async ()
     });
     expect(readFileSync(join(directory, 'system.ts'), 'utf8')).toContain("node.get('/health')");
   });
+});
+
+it.each([
+  ['its name', 'api: { build: . }, db: { build: ./db }', "dependencies: ['db']"],
+  ['its image', 'api: { image: shop/redis-api }, store: { image: "bitnami/redis:7" }', "dependencies: ['store']"],
+  ['a URL', 'api: { environment: ["MAIL=smtp://me:pw@mail:25"] }, mail: { build: . }', "dependencies: ['mail']"],
+  ['nothing, if all are databases', 'a: { image: redis }, b: { image: redis }', "['a', 'b'] },\n\n  // The port"],
+])('without depends_on, knows a dependency by %s', (_by, services, written) => {
+  expect(systemOfCompose('compose.yaml', `services: { ${services} }`, {})).toContain(written);
 });
 
 it('names what is wrong with a compose file, and writes nothing', async () => {
