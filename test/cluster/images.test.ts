@@ -1,6 +1,7 @@
 import { chmodSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { nodeHooks } from '../../src/cluster/docker/base-image.ts';
 import { connectEngine } from '../../src/cluster/docker/engine.ts';
 import { podImages } from '../../src/cluster/docker/images.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
@@ -62,4 +63,14 @@ describe.runIf(await needsDocker())('an image with packages of conda-forge', () 
     vi.stubEnv('PATH', '/nowhere');
     await expect(imageFor('2.0')).rejects.toMatchObject({ code: 'no-micromamba' });
   });
+});
+
+it('copies the libraries that Node.js brings with it into the base image, apart from those of Debian', () => {
+  const libc = '/lib/x86_64-linux-gnu/libc.so.6';
+  const uploads = (hooks: readonly string[]) => hooks.filter((hook) => hook.startsWith('upload'));
+  expect(uploads(nodeHooks('/usr/bin/node', [libc]))).toEqual(["upload '/usr/bin/node' /usr/local/bin/node"]);
+  expect(uploads(nodeHooks('/conda/bin/node', [libc, '/conda/bin/../lib/libnode.so.127']))).toEqual([
+    "upload '/conda/bin/node' /opt/node/bin/node",
+    "upload '/conda/bin/../lib/libnode.so.127' /opt/node/lib/libnode.so.127",
+  ]);
 });

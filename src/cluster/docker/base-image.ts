@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { mkdtemp, realpath, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join, resolve as resolvePath } from 'node:path';
 import type Docker from 'dockerode';
 import { asChaosError, ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
 import { engineMessage, engineStatus, prepareTestcontainers, workDone } from './engine.ts';
@@ -142,13 +142,13 @@ async function pullWithLogin(docker: Docker, reference: string): Promise<BaseIma
 async function assemble(docker: Docker, reference: string): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), 'raft-chaos-base-'));
   const archive = join(directory, 'base.tar');
+  const { sharedObjects } = process.report.getReport() as { readonly sharedObjects: readonly string[] };
   try {
     await run('mmdebstrap', [
       '--quiet',
       '--variant=minbase',
       `--include=${packages.join(',')}`,
-      `--customize-hook=upload '${await realpath(process.execPath)}' /usr/local/bin/node`,
-      '--customize-hook=chmod 755 "$1/usr/local/bin/node"',
+      ...nodeHooks(await realpath(process.execPath), sharedObjects).map((hook) => `--customize-hook=${hook}`),
       // Check that the Node.js binary can load its libraries, so that a problem fails the build rather than every node later on.
       '--customize-hook=chroot "$1" node --version >/dev/null',
       suite,
@@ -164,6 +164,22 @@ async function assemble(docker: Docker, reference: string): Promise<void> {
   } finally {
     await rm(directory, { recursive: true, force: true });
   }
+}
+
+/**
+ * Returns the hooks of mmdebstrap that copy a Node.js binary into the image. `loaded` lists the paths of its shared libraries. Builds such as
+ * conda-forge's bring their own, in `../lib`. Those get a folder of their own, so that other programs keep using Debian's.
+ */
+export function nodeHooks(node: string, loaded: readonly string[]): readonly string[] {
+  const own = loaded.filter((path) => resolvePath(path, '..') === resolvePath(node, '../../lib'));
+  const folder = own.length === 0 ? '/usr/local' : '/opt/node';
+  return [
+    `mkdir -p "$1${folder}/bin" "$1${folder}/lib"`,
+    `upload '${node}' ${folder}/bin/node`,
+    `chmod 755 "$1${folder}/bin/node"`,
+    ...own.map((path) => `upload '${path}' ${folder}/lib/${basename(path)}`),
+    ...(own.length === 0 ? [] : [`ln -s ${folder}/bin/node "$1/usr/local/bin/node"`]),
+  ];
 }
 
 function run(command: string, args: readonly string[]): Promise<void> {
