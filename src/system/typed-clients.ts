@@ -78,10 +78,10 @@ export type RegisterOperation =
 export interface KeyedRequestClient extends ClosableClient {
   request(key: string): Promise<unknown>;
   /**
-   * Resolves to the keys of all requests that took effect. A key appears twice if its request took effect twice. Keys that the workload has not used
-   * are ignored.
+   * Resolves to the keys of all requests that took effect. A key appears twice if its request took effect twice. Keys that do not start with
+   * `prefix` are ignored, so a service with many rows can leave them out.
    */
-  effects(): Promise<readonly string[]>;
+  effects(prefix: string): Promise<readonly string[]>;
 }
 
 /** Sets to which unique elements are added. */

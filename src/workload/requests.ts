@@ -16,8 +16,10 @@ export const requests: Workload<KeyedRequestClient> = {
   start: (context) => perKey(context, { atATime: 2, operations: 250 }, oneGroup),
   operations: {
     request: async (client, request: string) => void (await client.request(request)),
-    read: async (client, _value, { key }) =>
-      resultOf('effects', await client.effects(), kinds.texts).filter((request) => request.startsWith(`${key}-`)),
+    read: async (client, _value, { key }) => {
+      const prefix = `${key}-`;
+      return resultOf('effects', await client.effects(prefix), kinds.texts).filter((one) => one.startsWith(prefix));
+    },
   },
   promises: ['linearizable', 'eventual'],
   checkers: {

@@ -124,14 +124,14 @@ const orders: Subject<KeyedRequestClient> = {
   fault: 'the service repeats a request whose answer from its database was lost',
   kinds: /^(duplicated)$/,
   createSystem: (memory, isFaulty) => {
-    const log: string[] = ['from-another-run'];
+    const log: string[] = [];
     return () => ({
       request: (key) =>
         remotely(memory, () => {
           log.push(key);
           if (isFaulty && log.length % 50 === 0) log.push(key);
         }),
-      effects: () => remotely(memory, () => [...log]),
+      effects: (prefix) => remotely(memory, () => ['from-another-run', ...log.filter((key) => key.startsWith(prefix))]),
     });
   },
 };
