@@ -103,7 +103,7 @@ describe.skipIf(!(await needsDocker()))('systems in Docker', { timeout: 60_000 }
         { say, system: { ...system, ready }, systemOptions: { greeting: 'hello' } },
       );
       await expect(cluster.start()).rejects.toThrow(
-        /the cluster is not, after 0.5 s: no answer yet\nn1 printed: listening/,
+        /the cluster is not, after 0.5 s.*: no answer yet\nn1 printed: listening/,
       );
       await cluster.stop();
     },
@@ -142,7 +142,10 @@ describe.skipIf(!(await needsDocker()))('systems in Docker', { timeout: 60_000 }
       { runId: newRunId(), nodes: ['n1'], seed: 1 },
       { say, system: { ...system, files }, systemOptions: { greeting: 'hello' } },
     );
-    await expect(cluster.start()).rejects.toThrow(/n1 has ended with status 1\nn1 printed: .*no such setting: ports/s);
+    await expect(cluster.start()).rejects.toMatchObject({
+      message: expect.stringMatching(/n1 has ended with status 1\nn1 printed: .*no such setting: ports/s),
+      remedy: expect.stringContaining("restart: 'on-failure'"),
+    });
     await cluster.stop();
   });
 

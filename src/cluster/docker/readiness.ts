@@ -20,6 +20,9 @@ export interface ReadinessRequest {
 
 const pollMs = 50;
 const sayEveryMs = 10_000;
+const afterExit =
+  "Read the output of the nodes. If they rely on a supervisor to start them again, the system needs `restart: 'on-failure'`.";
+const afterTimeout = 'Read the output of the nodes, and see the conditions and time limits in `ready` of the system.';
 
 /**
  * Waits for every node to be ready, and then for the cluster as a whole. If a node exits or the wait times out, rejects with `node-not-up` or
@@ -36,7 +39,7 @@ export async function untilReady({ system, plan, nodes, throwIfStopped, say }: R
         throwIfStopped,
         waiting: (reason) => say(`waiting for ${pod.node}: ${reason}`),
         ended: () => endOf(pod, system),
-        failed: (reason) => notReady('node-not-up', `${pod.node} is not ready`, reason, [pod]),
+        failed: (reason, remedy) => notReady('node-not-up', `${pod.node} is not ready, ${reason}`, remedy, [pod]),
       }),
     ),
   );
@@ -53,7 +56,8 @@ export async function untilReady({ system, plan, nodes, throwIfStopped, say }: R
     throwIfStopped,
     waiting: (reason) => say(`all nodes are ready; waiting for the cluster: ${reason}`),
     ended: () => pods.map((pod) => endOf(pod, system)).find((end) => end !== null) ?? null,
-    failed: (reason) => notReady('cluster-not-ready', 'all nodes are ready, but the cluster is not', reason, pods),
+    failed: (reason, remedy) =>
+      notReady('cluster-not-ready', `all nodes are ready, but the cluster is not, ${reason}`, remedy, pods),
   });
 }
 
@@ -64,7 +68,7 @@ interface Wait {
   readonly waiting: (reason: string) => void;
   /** Describes a node that has exited, or returns null if none has. */
   readonly ended: () => string | null;
-  readonly failed: (reason: string) => Promise<ChaosError>;
+  readonly failed: (reason: string, remedy: string) => Promise<ChaosError>;
 }
 
 /**
@@ -76,7 +80,7 @@ async function patiently({ attempt, timeoutMs, throwIfStopped, waiting, ended, f
   let problem = 'no answer yet';
   let isWrongPort = false;
   const beginMs = performance.now();
-  let sayAtMs = beginMs + sayEveryMs;
+  let sayAtMs = sayEveryMs;
   let settled: 'ready' | 'pending' | 'failed' = 'failed';
   for (;;) {
     throwIfStopped();
@@ -98,14 +102,22 @@ async function patiently({ attempt, timeoutMs, throwIfStopped, waiting, ended, f
     await new Promise((resolve) => setTimeout(resolve, pollMs));
     if ((settled as string) === 'ready') return;
     const end = ended();
-    if (end !== null) throw await failed(end);
-    if (performance.now() > sayAtMs) {
-      waiting(problem);
+    if (end !== null) throw await failed(end, afterExit);
+    const waitedMs = performance.now() - beginMs;
+    if (waitedMs > sayAtMs) {
+      waiting(`${problem} (at most ${timeoutMs / 1000} s, or longer on a busy machine)`);
       sayAtMs += sayEveryMs;
     }
-    const isLate = isWrongPort && performance.now() - beginMs > timeoutMs;
-    if (deadline.isOver() || isLate) throw await failed(`after ${timeoutMs / 1000} s: ${problem}`);
+    const isLate = isWrongPort && waitedMs > timeoutMs;
+    if (deadline.isOver() || isLate)
+      throw await failed(`after ${waitInWords(timeoutMs, waitedMs)}: ${problem}`, afterTimeout);
   }
+}
+
+/** States a wait's time limit, and by how much it has been exceeded if that is more than a second. */
+function waitInWords(timeoutMs: number, waitedMs: number): string {
+  const moreS = Math.floor((waitedMs - timeoutMs) / 1000);
+  return `${timeoutMs / 1000} s${moreS > 0 ? ` and ${moreS} s more on this busy machine` : ''}`;
 }
 
 /** Describes how a node exited. Returns null if it is running, or if a supervisor may still restart it. */
@@ -114,13 +126,11 @@ function endOf({ node, life }: Pod, { restart }: SystemDefinition): string | nul
   return isOver ? `${node} has ended with status ${life.exitCode}` : null;
 }
 
-async function notReady(code: string, what: string, reason: string, pods: readonly Pod[]): Promise<ChaosError> {
+async function notReady(code: string, what: string, remedy: string, pods: readonly Pod[]): Promise<ChaosError> {
   const printed = await Promise.all(
     pods.map(async ({ node, process }) => `${node} printed: ${(await lastWords(process.container)) || 'nothing'}`),
   );
-  return new ChaosError(code, `${what}, ${reason}\n${printed.join('\n')}`, {
-    remedy: 'Read the output of the nodes, and see the conditions in `ready` of the system.',
-  });
+  return new ChaosError(code, `${what}\n${printed.join('\n')}`, { remedy });
 }
 
 /** Thrown when a node is listening, but not on the address or port that its clients expect. */
