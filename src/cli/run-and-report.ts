@@ -15,7 +15,7 @@ import {
   storedRun,
 } from '../controller/stored-run.ts';
 import { writeReport } from '../report/write-report.ts';
-import { endingSignals, exitStatusOf, inJson, statusOfRun, type Terminal } from './terminal.ts';
+import { endingSignals, exitStatusOf, inJson, servePort, statusOfRun, type Terminal } from './terminal.ts';
 
 export interface RunRequest extends Omit<StoredRunRequest, 'say' | 'progress'> {
   /** Whether the caller prints the verdict as JSON. */
@@ -190,13 +190,15 @@ function progressLine(terminal: Terminal, { options, runsDirectory }: RunRequest
       terminal.say(`${phase}${progress.detail === '' ? '' : `: ${progress.detail}`}`);
       if (phase === 'running' && options.backend === 'docker') {
         const where = runsDirectory === 'runs' ? '' : ` --runs-dir ${shellWord(runsDirectory)}`;
-        terminal.say(`  watch it in a browser: raft-chaos serve${where}`);
+        terminal.say(`  watch it at http://127.0.0.1:${servePort}/ after you start: raft-chaos serve${where}`);
       }
     }
     const { ok, fail, info } = progress.counts;
     const faults = progress.fault === '' ? '' : `, ${progress.fault}`;
     const elapsedS = Math.round(progress.elapsedMs / 1000);
     const time = phase === 'running' ? `${elapsedS} of ${limitS} s` : `${elapsedS} s`;
-    terminal.status(`${phase} ${time}: ${ok} ok, ${fail} fail, ${info} info${faults}`);
+    // If nothing succeeds, the client is usually wrong. Its error tells why, long before the run gives up.
+    const outcomes = ok > 0 ? `${ok} ok, ${fail} fail, ${info} info` : progress.lastError;
+    terminal.status(`${phase} ${time}${outcomes === '' ? '' : `: ${outcomes}`}${faults}`);
   };
 }

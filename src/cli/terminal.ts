@@ -155,6 +155,9 @@ export async function interruptibly<T>(
   }
 }
 
+/** The port on which `raft-chaos serve` listens by default. */
+export const servePort = 7240;
+
 /** Prints the server's URL and waits for a signal. */
 export async function untilInterrupted(terminal: Terminal, server: LoopbackServer): Promise<number> {
   terminal.print(server.url);

@@ -10,6 +10,12 @@ export interface OperationCounts {
 export class RunTally {
   readonly #counts = { ok: 0, fail: 0, info: 0 };
   readonly #faults = new Map<string, string>();
+  #lastError = '';
+
+  /** The message of the latest error of a client. Empty if there was none. */
+  get lastError(): string {
+    return this.#lastError;
+  }
 
   get counts(): OperationCounts {
     return { ...this.#counts };
@@ -20,9 +26,10 @@ export class RunTally {
     return [...this.#faults.values()];
   }
 
-  count({ process, type, f, value }: NewOperation): void {
+  count({ process, type, f, value, error }: NewOperation): void {
     if (process !== 'nemesis') {
       if (type !== 'invoke') this.#counts[type]++;
+      this.#lastError = error?.message ?? this.#lastError;
       return;
     }
     const { fault, description } = (value ?? {}) as { fault?: unknown; description?: unknown };

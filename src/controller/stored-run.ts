@@ -63,6 +63,8 @@ export interface RunProgress {
   readonly counts: OperationCounts;
   /** A human-readable description of the active faults. Empty if there are none. */
   readonly fault: string;
+  /** The message of the latest error of a client. Empty if there was none. */
+  readonly lastError: string;
 }
 
 export interface StoredRun {
@@ -358,6 +360,7 @@ class Recorder {
       elapsedMs: (this.#cluster.clock.nowNs() - this.#originNs) / 1e6,
       counts: this.#tally.counts,
       fault: this.#tally.faults.join(', '),
+      lastError: this.#tally.lastError,
     });
   }
 }

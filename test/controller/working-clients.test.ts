@@ -4,6 +4,7 @@ import { seededRandom } from '../../src/base/random.ts';
 import { checkRecovery } from '../../src/checker/recovery.ts';
 import type { Cluster } from '../../src/cluster/cluster.ts';
 import { awaitRecovery, requireWorkingClients } from '../../src/controller/recovery.ts';
+import { RunTally } from '../../src/controller/run-tally.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import type { Completion, Invocation } from '../../src/system/tested-node.ts';
 import { finishWorkload } from '../../src/workload/final-reads.ts';
@@ -31,6 +32,13 @@ it('names the node that completes no operation, with its last error', async () =
     code: 'no-operation-succeeds',
     message: expect.stringMatching(/^n2 completes no operation.*read only replica.*READONLY/),
   });
+});
+
+it('keeps the last error of a client for the status line, while its next call is under way', () => {
+  const tally = new RunTally();
+  tally.count({ type: 'info', process: 0, f: 'read', error: { code: 'client-error', message: 'status 401' } });
+  tally.count({ type: 'invoke', process: 1, f: 'read' });
+  expect(tally.lastError).toBe('status 401');
 });
 
 it.each([

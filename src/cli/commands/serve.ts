@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { serveRuns } from '../../report/serve/server.ts';
 import { integerOption } from '../option-values.ts';
-import { Terminal, untilInterrupted } from '../terminal.ts';
+import { servePort, Terminal, untilInterrupted } from '../terminal.ts';
 
 interface ServeArguments {
   readonly port: string;
@@ -11,7 +11,7 @@ interface ServeArguments {
 
 export function configure(command: Command, exit: (status: number) => void): void {
   command
-    .option('--port <number>', 'the port of the pages, on 127.0.0.1 alone; 0 for any free one', '7240')
+    .option('--port <number>', 'the port of the pages, on 127.0.0.1 alone; 0 for any free one', String(servePort))
     .option('--runs-dir <directory>', 'the directory for the folders of runs', 'runs')
     .option('--nights-dir <directory>', 'the directory for the folders of nights', 'nights')
     .action(async ({ port, runsDir, nightsDir }: ServeArguments) => {
