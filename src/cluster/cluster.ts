@@ -6,7 +6,7 @@ import type { ExitCause } from '../checker/crashes.ts';
 import type { MachineLoadValue } from '../checker/machine.ts';
 import type { NodeConnection } from '../checker/never-hit.ts';
 import type { BrokenRule } from '../checker/protocol.ts';
-import { type ClusterPlan, dependenciesOf, type SystemDefinition } from '../system/definition.ts';
+import { type ClusterPlan, dependenciesOf, type SystemDefinition, survives } from '../system/definition.ts';
 import type { FlippedBit, TakenStep } from '../system/observer.ts';
 
 /** One direction of a connection: packets sent by `from` to `to`. */
@@ -54,7 +54,7 @@ export function targetNodes({ nodes, system }: Cluster, nemesis: string): readon
   const dependencies = dependenciesOf(system);
   return nodes.filter((node) => {
     const dependency = dependencies.get(node);
-    return dependency === undefined || dependency.survives?.some((spec) => spec.split(':')[0] === nemesis) === true;
+    return dependency === undefined || survives(dependency, nemesis);
   });
 }
 

@@ -15,7 +15,7 @@ import { isModule } from '../nemesis/spec.ts';
 import { workloadOf } from '../workload/workloads.ts';
 import { toleranceOf } from './machine-watch.ts';
 import { checkersOf } from './named-checkers.ts';
-import type { RunOptions } from './options.ts';
+import { machinesOf, type RunOptions } from './options.ts';
 import { patienceMsOf } from './own-system.ts';
 import type { ResourceLimits } from './search-limits.ts';
 
@@ -47,7 +47,7 @@ export function judgeRun(options: RunOptions, history: readonly Operation[], lim
     ...results.faults.map(({ nemesis }) => nemesis),
   ];
   // List the nodes that no fault affected. Skip this for a scripted run, which has few faults by design.
-  const missed = options.script === null ? neverHit(nemeses, options.nodes, results.faults, history) : [];
+  const missed = options.script === null ? neverHit(nemeses, machinesOf(options), results.faults, history) : [];
   // If no fault of some kind took effect, a valid verdict says nothing about that kind. Warn about this in the summary, because it is easy to
   // overlook in the details.
   const hasEffect = (kind: string): boolean =>

@@ -12,6 +12,7 @@ import {
 } from '../nemesis/rounds.ts';
 import { createNemesis, isInjectable, targetFromStart } from '../nemesis/spec.ts';
 import { nodesOf } from '../nemesis/targets.ts';
+import { orBackend } from '../system/definition.ts';
 import type { RecordOperation } from './clients.ts';
 import type { RunOptions } from './options.ts';
 
@@ -29,7 +30,7 @@ export function requireInjectable({ options, plan = options.script?.faults, clus
   const missing = [...new Set(asked)].filter((spec) => !isInjectable(spec, cluster));
   if (missing.length === 0) return;
   throw new ChaosError('cannot-inject', `the backend ${cluster.backend} cannot inject: ${missing.join(', ')}`, {
-    remedy: 'Simulate the cluster, which can inject everything: --backend sim. Or leave these nemeses out.',
+    remedy: `Leave these nemeses out.${orBackend('sim', cluster.system)}`,
   });
 }
 

@@ -19,7 +19,9 @@ import {
   type Dependency,
   dependenciesOf,
   isProject,
+  orBackend,
   type SystemDefinition,
+  survives,
 } from '../system/definition.ts';
 import { firstWorkloadOf, workloadNamed, workloadsOf } from '../workload/workloads.ts';
 import { ownBug, ownSystem } from './own-system.ts';
@@ -148,6 +150,7 @@ export function completeOptions(given: GivenOptions, seed: number): RunOptions {
       ? servicesOf(system.image, dependencies, given.nodeCount)
       : nodeNames(given.nodeCount ?? system.nodes ?? 5);
   const nodeCount = nodes.length;
+  const { timeLimitMs = defaultTimeLimitMs } = given;
   const clients = countOf(given.concurrency ?? defaultConcurrency(given, nodeCount), nodeCount);
   const workload = given.workload ?? bug?.workload ?? firstWorkloadOf(system).name;
   const options: RunOptions = {
@@ -161,8 +164,8 @@ export function completeOptions(given: GivenOptions, seed: number): RunOptions {
       given.nemeses ??
       bug?.nemeses ??
       system.survives?.filter((spec) => hasTargets(spec, nodeCount + dependencies.length)) ??
-      defaultNemeses(nodeCount, dependencies),
-    timeLimitMs: given.timeLimitMs ?? defaultTimeLimitMs,
+      defaultNemeses(nodeCount, system, timeLimitMs),
+    timeLimitMs,
     rate: given.rate ?? 100,
     concurrency: clients,
     readers: countOf(given.readers ?? { perNode: clients < nodeCount ? 0 : 1 }, nodeCount),
@@ -174,7 +177,7 @@ export function completeOptions(given: GivenOptions, seed: number): RunOptions {
       : optionsOfOthers(given.system.module, given)),
     engines: given.engines ?? [],
     clientAddresses: given.clientAddresses ?? 'auto',
-    world: worldOf(given),
+    world: worldOf(given, system),
     watched: given.backend === 'sim' && system.observer?.watch !== undefined,
     script: null,
   };
@@ -189,14 +192,13 @@ function requireBackend(backend: RunOptions['backend'], system: SystemDefinition
   if (backend === 'docker' && !canRunInDocker(system)) {
     const found = `the system ${system.name} cannot run in Docker: ${lacking(system, 'image', 'program')}`;
     throw new UsageError('bad-option', found, {
-      remedy: canBeSimulated(system) ? 'Simulate it: --backend sim.' : 'Add it, as docs/your-own-system.md describes.',
+      remedy: `Add it, as docs/your-own-system.md describes.${orBackend('sim', system)}`,
     });
   }
   if (backend === 'sim' && !canBeSimulated(system)) {
     const found = `the system ${system.name} cannot be simulated: ${lacking(system, 'program', 'simulate')}`;
-    const otherwise = canRunInDocker(system) ? 'Run it in Docker: --backend docker. ' : '';
     throw new UsageError('bad-option', found, {
-      remedy: `${otherwise}docs/services.md says which programs can be simulated.`,
+      remedy: `docs/services.md says which programs can be simulated.${orBackend('docker', system)}`,
     });
   }
 }
@@ -227,11 +229,20 @@ function defaultRecoveryTimeoutMs({ backend, system }: GivenOptions): number {
 
 /**
  * The default nemeses. If the system has dependencies, such as a database, one nemesis drops some of the dependencies' responses. This forces the
- * nodes to retry their requests, which exposes most bugs in such systems.
+ * nodes to retry their requests, which exposes most bugs in such systems. Another slows the links to them, so that more requests overlap.
+ *
+ * Dependencies that promise to survive a kill get brief kills of their own. The general nemesis kills only twice in 30 seconds, and often misses them.
  */
-function defaultNemeses(nodeCount: number, dependencies: readonly string[]): readonly string[] {
-  if (dependencies.length > 0) return ['partition', 'kill', `network:fault=answers:nodes=${dependencies.join('+')}`];
-  return nodeCount === 1 ? ['kill', 'pause'] : ['partition', 'kill'];
+function defaultNemeses(nodeCount: number, system: SystemDefinition, timeLimitMs: number): readonly string[] {
+  const dependencies = dependenciesOf(system);
+  const names = [...dependencies.keys()];
+  if (names.length === 0) return nodeCount === 1 ? ['kill', 'pause'] : ['partition', 'kill'];
+  const durable = [...dependencies].filter(([, each]) => survives(each, 'kill')).map(([name]) => name);
+  return [
+    ...['partition', 'kill'],
+    ...['answers', 'delay'].map((fault) => `network:fault=${fault}:nodes=${names.join('+')}`),
+    ...(durable.length === 0 ? [] : [`kill:nodes=${durable.join('+')}:for=${Math.min(1, timeLimitMs / 4000)}`]),
+  ];
 }
 
 function foreignSystem({ system, systemOptions = {} }: GivenOptions, workload: string): ForeignSystem | null {
@@ -303,10 +314,14 @@ function servicesOf(
 }
 
 /** Throws a UsageError if container options are used with a simulation or a docker-compose project. */
-function assertForContainers({ backend, clientAddresses, engines }: RunOptions, { image }: SystemDefinition): void {
+function assertForContainers({ backend, clientAddresses, engines }: RunOptions, system: SystemDefinition): void {
+  const { image } = system;
   const bad = (found: string, remedy: string) => new UsageError('bad-option', found, { remedy });
   if (backend === 'sim' && (clientAddresses !== 'auto' || engines.length > 0)) {
-    throw bad('--client-addresses and --engines: a simulation has no containers', 'Run in Docker: --backend docker.');
+    throw bad(
+      '--client-addresses and --engines: a simulation has no containers',
+      `Leave them out.${orBackend('docker', system)}`,
+    );
   }
   if (engines.length > 0 && isProject(image)) {
     throw bad(`--engines: the containers of ${image.compose} run already, in one engine`, 'Leave out --engines.');
@@ -314,7 +329,10 @@ function assertForContainers({ backend, clientAddresses, engines }: RunOptions, 
   if (new Set(engines).size < engines.length) throw bad(`--engines ${engines}: one is named twice`, 'Name each once.');
 }
 
-function worldOf({ backend, linkLatencyUs, syncLatencyUs, readLatencyUs }: GivenOptions): WorldOptions | null {
+function worldOf(
+  { backend, linkLatencyUs, syncLatencyUs, readLatencyUs }: GivenOptions,
+  system: SystemDefinition,
+): WorldOptions | null {
   if (backend === 'sim') {
     return {
       linkLatencyUs: linkLatencyUs ?? defaultWorld.linkLatencyUs,
@@ -324,7 +342,7 @@ function worldOf({ backend, linkLatencyUs, syncLatencyUs, readLatencyUs }: Given
   }
   if ((linkLatencyUs ?? syncLatencyUs ?? readLatencyUs) === undefined) return null;
   throw new UsageError('bad-option', '--link-latency, --sync-latency and --read-latency are those of a simulation', {
-    remedy: 'Leave them out, or simulate: --backend sim.',
+    remedy: `Leave them out.${orBackend('sim', system)}`,
   });
 }
 

@@ -183,6 +183,11 @@ export function dependenciesOf({ dependencies = {} }: SystemDefinition): Readonl
   return new Map(isTexts(dependencies) ? dependencies.map((name) => [name, {}]) : Object.entries(dependencies));
 }
 
+/** Whether a dependency promises to survive the faults of a nemesis, such as `kill`. */
+export function survives(dependency: Dependency, nemesis: string): boolean {
+  return dependency.survives?.some((spec) => spec.split(':')[0] === nemesis) === true;
+}
+
 /**
  * Returns the definition of the program that runs on the machine named `node`. For a regular node, this is the system's own definition. For a
  * dependency, it is the dependency's description, converted to a system definition with no clients.
@@ -206,6 +211,15 @@ export function canRunInDocker(system: SystemDefinition): boolean {
 /** Whether a system's nodes and dependencies can run in a simulation. */
 export function canBeSimulated(system: SystemDefinition): boolean {
   return programsOf(system).every(({ simulate, program }) => (simulate ?? program) !== undefined);
+}
+
+/**
+ * Returns the sentence that ends an error's remedy by recommending another backend, with a leading space. Returns an empty string if that backend
+ * would refuse the system.
+ */
+export function orBackend(backend: 'docker' | 'sim', system: SystemDefinition): string {
+  if (backend === 'sim') return canBeSimulated(system) ? ' Or simulate the system: --backend sim.' : '';
+  return canRunInDocker(system) ? ' Or run the system in Docker: --backend docker.' : '';
 }
 
 /** A node before it starts. */

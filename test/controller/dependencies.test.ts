@@ -1,7 +1,10 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import type { ChaosError } from '../../src/base/errors.ts';
 import { targetNodes } from '../../src/cluster/cluster.ts';
+import { createCluster } from '../../src/controller/backend.ts';
+import { requireInjectable } from '../../src/controller/nemeses.ts';
 import { completeOptions, type GivenOptions, type LoadedSystem } from '../../src/controller/options.ts';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
 import { loadSystem } from '../../src/controller/user-module.ts';
@@ -23,6 +26,11 @@ it('finds orders that a service places twice when answers of its dependency are 
   expect((await simulated(system, 1, given)).historySha256).toBe(found.historySha256);
 });
 
+it('says that a dependency was never killed', async () => {
+  const { results } = await simulated(await loadSystem(shop), 1, { nemeses: ['kill:nodes=n1+n2:at=0.5:for=0.2'] });
+  expect(results.neverHit).toContain('ledger was never killed');
+});
+
 it('kills a dependency only if it promises to survive that, and always cuts it off', async () => {
   const { definition, module } = await loadSystem(shop);
   const made = { port: 1, simulate: async () => undefined };
@@ -35,7 +43,11 @@ it('kills a dependency only if it promises to survive that, and always cuts it o
   expect(cluster.nodes).toEqual(['n1', 'n2', 'ledger', 'mail']);
   expect(targetNodes(cluster, 'kill')).toEqual(['n1', 'n2', 'mail']);
   expect(targetNodes(cluster, 'partition')).toEqual(cluster.nodes);
-  expect(completeOptions({ backend: 'sim', system }, 1).nemeses).toContain('network:fault=answers:nodes=ledger+mail');
+  expect(completeOptions({ backend: 'sim', system }, 1).nemeses.slice(2)).toEqual([
+    'network:fault=answers:nodes=ledger+mail',
+    'network:fault=delay:nodes=ledger+mail',
+    'kill:nodes=mail:for=1',
+  ]);
 });
 
 /** A dependency that gives out numbers, and nodes that pass them on. They could not start without it. */
@@ -75,5 +87,25 @@ it('names what is missing in the description of a dependency', async () => {
   const wrong = { db: { program: './db.ts' }, mail: { port: 25, ports: 1 } };
   expect(() => defineSystem({ ...definition, dependencies: wrong })).toThrow(
     /dependencies.db.port is missing; there is no dependencies.mail.ports; did you mean dependencies.mail.port\?/,
+  );
+});
+
+it('recommends a simulation only for a system that can be simulated', async () => {
+  const remedyFor = async (system: LoadedSystem) => {
+    const options = completeOptions({ backend: 'docker', system, nemeses: ['directory'] }, 1);
+    const cluster = await createCluster(options, system.definition, 'run', () => {});
+    try {
+      return requireInjectable({ options, cluster, record: () => {} });
+    } catch (error) {
+      return (error as ChaosError).remedy;
+    }
+  };
+  const system = await loadSystem(shop);
+  expect(await remedyFor(system)).toBe('Leave these nemeses out. Or simulate the system: --backend sim.');
+  const dependencies = { db: { image: 'postgres', port: 5432 } };
+  const inDocker = { ...system, definition: { ...system.definition, dependencies } };
+  expect(await remedyFor(inDocker)).toBe('Leave these nemeses out.');
+  expect(() => completeOptions({ backend: 'docker', system: inDocker, linkLatencyUs: [1, 2] }, 1)).toThrow(
+    expect.objectContaining({ remedy: 'Leave them out.' }),
   );
 });

@@ -3,9 +3,11 @@ import { parseDurationMs } from '../../base/duration.ts';
 import { UsageError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
 import { completeOptions, type GivenOptions } from '../../controller/options.ts';
+import { ownSystem } from '../../controller/own-system.ts';
 import { commandOf } from '../../controller/run-command.ts';
 import { drawOptions } from '../../controller/swarm/draw.ts';
 import { isModule } from '../../nemesis/spec.ts';
+import { orBackend } from '../../system/definition.ts';
 import { integerOption } from '../option-values.ts';
 import { runAndReport, windingUp } from '../run-and-report.ts';
 import {
@@ -79,8 +81,7 @@ export async function runCommand(asIs: RunCommandArguments): Promise<number> {
   const keepCluster = given.keep === true;
   if (keepCluster && options.backend === 'sim') {
     throw new UsageError('bad-option', '--keep: a simulated cluster ends with its run', {
-      remedy:
-        'Leave out --keep, or use --backend docker. A simulated run can be made again exactly: raft-chaos replay.',
+      remedy: `Leave out --keep: \`raft-chaos replay\` repeats a simulated run exactly.${orBackend('docker', options.system?.definition ?? ownSystem)}`,
     });
   }
   const wanted = { given: options, ...seeds, runsDirectory, discardTraces, keepCluster, json };

@@ -14,6 +14,7 @@ import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import {
   type ClusterPlan,
   dependenciesOf,
+  orBackend,
   programOf,
   type SimulatedMachine,
   type SystemDefinition,
@@ -500,7 +501,7 @@ export class SimCluster implements Cluster {
         error instanceof UsageError
           ? error
           : new UsageError('not-simulated', `${name} cannot be simulated: ${error.message}`, {
-              remedy: 'Run the system in Docker: --backend docker.',
+              remedy: `docs/services.md says what can be simulated.${orBackend('docker', this.system)}`,
             }),
       );
     const notTried = (what: string): void => void this.#notTried.add(what);
