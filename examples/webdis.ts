@@ -1,0 +1,51 @@
+/**
+ * The published service Webdis 0.1.9, which offers Redis over HTTP. Both are Debian's packages.
+ *
+ *   npx raft-chaos run --system examples/webdis.ts
+ *
+ * Webdis has a bug of its own: if a client gives up, its late answer may go to another client. This module's client rejects such answers. With
+ * `--option answers=trusted` it believes them, and reads are stale.
+ *
+ * `--option appendonly=no` plants a bug: Redis keeps no log, and loses acknowledged requests when it is killed.
+ */
+import { randomUUID } from 'node:crypto';
+import { defineSystem, redis } from 'raft-chaos';
+
+export default defineSystem({
+  name: 'webdis',
+  image: { packages: ['webdis'] },
+  command: () => ['webdis', '/etc/webdis.json'],
+  files: () => ({ '/etc/webdis.json': JSON.stringify({ redis_host: 'db', http_port: 7379, logfile: '/dev/stderr' }) }),
+  port: 7379,
+  nodes: 2,
+  options: {
+    appendonly: { summary: 'whether Redis keeps a log', default: 'yes', values: ['yes', 'no'] },
+    answers: { summary: 'whether an answer must name its request', default: 'checked', values: ['checked', 'trusted'] },
+  },
+  dependencies: {
+    db: {
+      ...redis({ appendonly: 'yes', appendfsync: 'always' }),
+      command: (_, { options }) => [
+        ...['redis-server', '--dir', '/data', '--protected-mode', 'no'],
+        ...['--appendfsync', 'always', '--appendonly', `${options['appendonly']}`],
+      ],
+    },
+  },
+  clients: {
+    requests: (node, { options }) => {
+      const ask = async (command: string, words: string) => {
+        // With `jsonp`, the answer is `ID({ "COMMAND": result });`.
+        const id = randomUUID();
+        const response = await fetch(`http://${node.host}:${node.port}/${command}/${words}?jsonp=${id}`);
+        const text = await response.text();
+        if (!response.ok) throw new Error(`status ${response.status}`);
+        if (options.answers === 'checked' && !text.startsWith(id)) throw new Error('the answer to another request');
+        const result = JSON.parse(text.slice(id.length + 1, text.lastIndexOf(')')))[command];
+        // An error of Redis has the status 200, and the result `[false, message]`.
+        if (result === undefined || result[0] === false) throw new Error(text);
+        return result;
+      };
+      return { request: (key) => ask('RPUSH', `orders/${key}`), effects: () => ask('LRANGE', 'orders/0/-1') };
+    },
+  },
+});
