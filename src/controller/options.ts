@@ -3,6 +3,7 @@ import { noSuchName, UsageError } from '../base/errors.ts';
 import { nodeNames } from '../base/node-names.ts';
 import { seededRandom } from '../base/random.ts';
 import { type ClientAddressKind, hostsOf } from '../cluster/cluster.ts';
+import { defaultEvery } from '../nemesis/schedule.ts';
 import { createNemesis, hasTargets, isLoaded, kindNamed } from '../nemesis/spec.ts';
 import {
   assertTimesFit,
@@ -231,18 +232,30 @@ function defaultRecoveryTimeoutMs({ backend, system }: GivenOptions): number {
  * The default nemeses. If the system has dependencies, such as a database, one nemesis drops some of the dependencies' responses. This forces the
  * nodes to retry their requests, which exposes most bugs in such systems. Another slows the links to them, so that more requests overlap.
  *
- * Dependencies that promise to survive a kill get brief kills of their own. The general nemesis kills only twice in 30 seconds, and often misses them.
+ * Lost answers and lost writes need requests that reach the database, and overlapping faults let few through. So lost answers are the first fault,
+ * which comes alone, unless a partition has to test the failover time. Dependencies that promise to survive it are killed in the gap after it.
  */
 function defaultNemeses(nodeCount: number, system: SystemDefinition, timeLimitMs: number): readonly string[] {
-  const dependencies = dependenciesOf(system);
-  const names = [...dependencies.keys()];
-  if (names.length === 0) return nodeCount === 1 ? ['kill', 'pause'] : ['partition', 'kill'];
-  const durable = [...dependencies].filter(([, each]) => survives(each, 'kill')).map(([name]) => name);
+  const dependencies = [...dependenciesOf(system)];
+  if (dependencies.length === 0) return nodeCount === 1 ? ['kill', 'pause'] : ['partition', 'kill'];
+  const nodes = (some: typeof dependencies): string => `nodes=${some.map(([name]) => name).join('+')}`;
+  const answers = `network:fault=answers:${nodes(dependencies)}`;
+  const durable = dependencies.filter(([, each]) => survives(each, 'kill'));
+  // The first fault ends after three quarters of a period, and the others begin after a whole one.
+  const part = (percent: number): string => `${Math.ceil(Number(defaultEvery(timeLimitMs)) * 10 * percent)}ms`;
   return [
-    ...['partition', 'kill'],
-    ...['answers', 'delay'].map((fault) => `network:fault=${fault}:nodes=${names.join('+')}`),
-    ...(durable.length === 0 ? [] : [`kill:nodes=${durable.join('+')}:for=${Math.min(1, timeLimitMs / 4000)}`]),
+    ...(failoverOf(system) === null ? [answers, 'partition', 'kill'] : ['partition', 'kill', answers]),
+    `network:fault=delay:${nodes(dependencies)}`,
+    ...(durable.length === 0 ? [] : [`kill:${nodes(durable)}:at=${part(85)}:for=${part(10)}`]),
   ];
+}
+
+/**
+ * The failover time that a system promises, in milliseconds. A Node.js program (`program`) promises none unless it sets `failoverMs`. Many such
+ * services rely on a single instance or database, and cannot serve clients while that is down.
+ */
+function failoverOf({ program, failoverMs }: SystemDefinition): number | null {
+  return failoverMs ?? (program === undefined ? defaultFailoverMs : null);
 }
 
 function foreignSystem({ system, systemOptions = {} }: GivenOptions, workload: string): ForeignSystem | null {
@@ -260,9 +273,7 @@ function foreignSystem({ system, systemOptions = {} }: GivenOptions, workload: s
       remedy: promises.length === 0 ? 'Leave out this promise.' : `There are: ${promises.join(', ')}.`,
     });
   }
-  // A system that is a Node.js program (`program`) promises no failover time unless it sets `failoverMs`. Many such services rely on a single
-  // instance or database, and cannot serve clients while that is down.
-  const { program, failoverMs = program === undefined ? defaultFailoverMs : null } = definition;
+  const failoverMs = failoverOf(definition);
   const dependencies = [...dependenciesOf(definition).keys()];
   return {
     ...{ module, options, promise: promise ?? promises[0] ?? null, failoverMs },

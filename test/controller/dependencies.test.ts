@@ -43,11 +43,15 @@ it('kills a dependency only if it promises to survive that, and always cuts it o
   expect(cluster.nodes).toEqual(['n1', 'n2', 'ledger', 'mail']);
   expect(targetNodes(cluster, 'kill')).toEqual(['n1', 'n2', 'mail']);
   expect(targetNodes(cluster, 'partition')).toEqual(cluster.nodes);
-  expect(completeOptions({ backend: 'sim', system }, 1).nemeses.slice(2)).toEqual([
+  expect(completeOptions({ backend: 'sim', system }, 1).nemeses).toEqual([
     'network:fault=answers:nodes=ledger+mail',
+    'partition',
+    'kill',
     'network:fault=delay:nodes=ledger+mail',
-    'kill:nodes=mail:for=1',
+    'kill:nodes=mail:at=8500ms:for=1000ms',
   ]);
+  const promising = { module, definition: { ...system.definition, failoverMs: 5000 } };
+  expect(completeOptions({ backend: 'sim', system: promising }, 1).nemeses[0]).toBe('partition');
 });
 
 /** A dependency that gives out numbers, and nodes that pass them on. They could not start without it. */
