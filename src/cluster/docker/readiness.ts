@@ -145,7 +145,10 @@ async function takesConnections({ process, link }: Pod, port: number): Promise<v
   if (connection === 'accepted') return;
   const listening = await link.request('listening', {});
   const ports = [...new Set(listening.map((address) => address.port))];
-  if (ports.includes(port)) {
+  const hosts = listening.filter((address) => address.port === port).map(({ host }) => host);
+  // The program may have begun to listen since the connection was tried, or be too busy to accept it.
+  if (hosts.some((host) => !host.startsWith('127.'))) throw new Error(`port ${port} takes no connections yet`);
+  if (hosts.length > 0) {
     throw new WrongPort(`port ${port} is only open to the container itself: let the program listen on 0.0.0.0`);
   }
   if (ports.length === 0) throw new Error(`nothing listens on port ${port} yet`);
