@@ -233,7 +233,7 @@ function defaultRecoveryTimeoutMs({ backend, system }: GivenOptions): number {
  * nodes to retry their requests, which exposes most bugs in such systems. Another slows the links to them, so that more requests overlap.
  *
  * Lost answers and lost writes need requests that reach the database, and overlapping faults let few through. So lost answers are the first fault,
- * which comes alone, unless a partition has to test the failover time. Dependencies that promise to survive it are killed in the gap after it.
+ * which comes alone, unless the system states a `failoverMs`, which takes a partition to test. Durable dependencies are killed right after it.
  */
 function defaultNemeses(nodeCount: number, system: SystemDefinition, timeLimitMs: number): readonly string[] {
   const dependencies = [...dependenciesOf(system)];
@@ -244,18 +244,10 @@ function defaultNemeses(nodeCount: number, system: SystemDefinition, timeLimitMs
   // The first fault ends after three quarters of a period, and the others begin after a whole one.
   const part = (percent: number): string => `${Math.ceil(Number(defaultEvery(timeLimitMs)) * 10 * percent)}ms`;
   return [
-    ...(failoverOf(system) === null ? [answers, 'partition', 'kill'] : ['partition', 'kill', answers]),
+    ...(system.failoverMs === undefined ? [answers, 'partition', 'kill'] : ['partition', 'kill', answers]),
     `network:fault=delay:${nodes(dependencies)}`,
     ...(durable.length === 0 ? [] : [`kill:${nodes(durable)}:at=${part(85)}:for=${part(10)}`]),
   ];
-}
-
-/**
- * The failover time that a system promises, in milliseconds. A Node.js program (`program`) promises none unless it sets `failoverMs`. Many such
- * services rely on a single instance or database, and cannot serve clients while that is down.
- */
-function failoverOf({ program, failoverMs }: SystemDefinition): number | null {
-  return failoverMs ?? (program === undefined ? defaultFailoverMs : null);
 }
 
 function foreignSystem({ system, systemOptions = {} }: GivenOptions, workload: string): ForeignSystem | null {
@@ -273,7 +265,9 @@ function foreignSystem({ system, systemOptions = {} }: GivenOptions, workload: s
       remedy: promises.length === 0 ? 'Leave out this promise.' : `There are: ${promises.join(', ')}.`,
     });
   }
-  const failoverMs = failoverOf(definition);
+  // A system that is a Node.js program (`program`) promises no failover time unless it sets `failoverMs`. Many such services rely on a single
+  // instance or database, and cannot serve clients while that is down.
+  const { program, failoverMs = program === undefined ? defaultFailoverMs : null } = definition;
   const dependencies = [...dependenciesOf(definition).keys()];
   return {
     ...{ module, options, promise: promise ?? promises[0] ?? null, failoverMs },
