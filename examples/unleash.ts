@@ -15,7 +15,8 @@ export default defineSystem({
   nodes: 2,
   // Instances that start together race to migrate the database, and the loser exits.
   restart: 'on-failure',
-  dependencies: { db: postgres({ database: 'unleash' }) },
+  // The delay applies only to asynchronous commits. It keeps them in memory for longer.
+  dependencies: { db: postgres({ database: 'unleash', settings: { wal_writer_delay: '10s' } }) },
   options: { commit: { summary: 'synchronous_commit of its sessions', default: 'on', values: ['on', 'off'] } },
   environment: (_, { options }) => ({
     DATABASE_URL: 'postgres://postgres@db/unleash',
