@@ -4,8 +4,9 @@
  *   npm install --prefix examples/unleash --ignore-scripts --no-package-lock
  *   npx raft-chaos run --system examples/unleash.ts --backend docker
  *
- * `--option commit=off` plants a bug: PostgreSQL acknowledges commits before it writes them, and loses tags when it is killed.
+ * `--option tables=unlogged` plants a bug: the tags are kept out of PostgreSQL's log for speed, and are lost when it is killed.
  */
+import pg from 'pg';
 import { defineSystem, postgres } from 'raft-chaos';
 
 export default defineSystem({
@@ -13,19 +14,25 @@ export default defineSystem({
   program: './unleash/server.js',
   port: 4242,
   nodes: 2,
-  // Instances that start together race to migrate the database, and the loser exits.
+  // Instances that start together race to migrate the database, and the loser exits. A reset connection to the database can end one too.
   restart: 'on-failure',
-  // The delay applies only to asynchronous commits. It keeps them in memory for longer.
-  dependencies: { db: postgres({ database: 'unleash', settings: { wal_writer_delay: '10s' } }) },
-  options: { commit: { summary: 'synchronous_commit of its sessions', default: 'on', values: ['on', 'off'] } },
-  environment: (_, { options }) => ({
+  dependencies: { db: postgres({ database: 'unleash' }) },
+  options: { tables: { summary: 'how tags are stored', default: 'logged', values: ['logged', 'unlogged'] } },
+  environment: () => ({
     DATABASE_URL: 'postgres://postgres@db/unleash',
     DATABASE_SSL: 'false',
-    PGOPTIONS: `-c synchronous_commit=${options.commit}`,
     AUTH_TYPE: 'none',
     CHECK_VERSION: 'false',
     SEND_TELEMETRY: 'false',
   }),
+  ready: {
+    cluster: async ([node], { options }) => {
+      if (options.tables === 'logged') return;
+      const db = new pg.Client({ ...(await node?.reach(5432, 'db')), user: 'postgres', database: 'unleash' });
+      await db.connect();
+      await db.query('ALTER TABLE feature_tag SET UNLOGGED; ALTER TABLE tags SET UNLOGGED').finally(() => db.end());
+    },
+  },
   clients: {
     requests: (node) => ({
       request: (key) => node.post('/api/admin/tags', { type: 'simple', value: key }),
