@@ -39,6 +39,8 @@ export interface OpenHow {
   readonly empties: boolean;
   /** Whether each write is durable when it returns. */
   readonly syncs: boolean;
+  /** Whether a power loss keeps the file's unsynced writes only up to some point, without gaps. ext4 and XFS do so for appends; POSIX does not. */
+  readonly keepsOrder?: boolean;
   /** The permissions of a new file. */
   readonly mode: number;
 }

@@ -6,6 +6,7 @@ import { simulateRun } from '../../src/controller/simulation.ts';
 import { loadSystem } from '../../src/controller/user-module.ts';
 import { redis } from '../../src/databases/redis.ts';
 import type { SimulatedMachine } from '../../src/system/definition.ts';
+import { isLong } from '../support/long.ts';
 import { needsSimulatedRedis } from '../support/needs.ts';
 
 /** A machine with a Redis server, and one that sends commands to it. */
@@ -81,6 +82,28 @@ describe.skipIf(!needsSimulatedRedis())('redis() in a simulation', () => {
     host.powerLoss();
     await begin();
     expect(await ask(5, 'MGET a b')).toEqual(['*2', '$1', '1', '$1', '2']);
+  });
+
+  // Redis syncs in the first tick of its timer, which comes every 100 ms, in each new second.
+  it.each([
+    ['always', 0],
+    ['everysec', 1100],
+  ])('with appendfsync %s, starts after each power cut and has all but the last %i ms', async (appendfsync, mostMs) => {
+    const { host, begin, ask } = cacheWorld({ appendonly: 'yes', appendfsync });
+    await begin();
+    const stepMs = 20;
+    const lostMs: number[] = [];
+    for (let cut = 0; cut < (isLong ? 40 : 6); cut++) {
+      const acknowledged = 60 + ((cut * 17) % 100);
+      for (let count = 1; count <= acknowledged; count++)
+        expect(await ask(stepMs, `INCR n${cut}`)).toEqual([`:${count}`]);
+      host.powerLoss();
+      await begin();
+      const [, kept] = await ask(500, `GET n${cut}`);
+      lostMs.push((acknowledged - Number(kept)) * stepMs);
+    }
+    expect(Math.max(...lostMs)).toBeLessThanOrEqual(mostMs);
+    expect(Math.max(...lostMs)).toBeGreaterThanOrEqual(mostMs / 4);
   });
 
   it('says that replicas are not simulated, instead of blaming Redis', async () => {

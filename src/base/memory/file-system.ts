@@ -142,6 +142,7 @@ function operationsOn(store: FileStore, clock: Clock, claimRoom: () => void): Op
         if (found instanceof StoredDirectory && (how.writes || how.creates))
           throw new ChaosError('EISDIR', 'a directory');
         const stored = found ?? create(path, how.mode);
+        if (how.keepsOrder === true && stored instanceof StoredFile) stored.keepsOrder = true;
         if (how.empties && stored instanceof StoredFile && stored.size > 0) {
           stored.change({ kind: 'truncate', length: 0 });
           written(stored);

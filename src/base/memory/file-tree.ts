@@ -21,6 +21,8 @@ export class StoredFile {
   #isOriginal: boolean;
   /** Whether a sync would be a no-op. A new file needs a sync even if it is empty. */
   isClean: boolean;
+  /** Whether a power loss keeps a prefix of the unsynced sectors instead of a random subset. */
+  keepsOrder = false;
 
   constructor(image: FileImage | null = null) {
     this.#image = image;
@@ -105,11 +107,13 @@ export class StoredFile {
     // Draw no random numbers for an unmodified file. Otherwise files that the run never uses would shift the random sequence for the other files.
     if (this.#isOriginal) return;
     const keptPercent = random.pick([0, 50, 100]);
-    for (const change of this.#forget(this.changeCount)) {
-      const parts = sectorsOf(change);
+    const changes = this.#forget(this.changeCount).map(sectorsOf);
+    let prefixLeft = this.keepsOrder && keptPercent === 50 ? random.integer(0, changes.flat().length) : null;
+    const survives = (): boolean => (prefixLeft === null ? random.integer(1, 100) <= keptPercent : prefixLeft-- > 0);
+    for (const parts of changes) {
       let kept = 0;
       for (const part of parts) {
-        if (random.integer(1, 100) > keptPercent) continue;
+        if (!survives()) continue;
         this.#durable.apply(part);
         kept += 1;
       }

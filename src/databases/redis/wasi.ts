@@ -232,6 +232,8 @@ export class Wasi {
       ...{ reads: (rights & flags.read) !== 0n, writes: (rights & flags.write) !== 0n, appends, mode: 0o644 },
       ...{ creates: (how & flags.create) !== 0, mustBeNew: (how & flags.exclusive) !== 0 },
       ...{ empties: (how & flags.truncate) !== 0, syncs: (mode & flags.sync) !== 0 },
+      // Redis relies on the usual file systems: it loads a log whose end is missing, but refuses to start if the log has a gap.
+      keepsOrder: appends,
     });
     let position = 0;
     return {
