@@ -1,3 +1,4 @@
+import { tracedFiles } from '../hosted/traced-files.ts';
 import type { Dependency } from '../system/definition.ts';
 import { RedisProcess } from './redis/process.ts';
 import { tracedSockets } from './traced-sockets.ts';
@@ -26,7 +27,7 @@ export function redis(settings: RedisSettings = {}): Dependency & { readonly por
         kind: 'directory',
         list: () => [],
       });
-      new RedisProcess(machine, tracedSockets(machine)).start(command);
+      new RedisProcess(machine, tracedSockets(machine), tracedFiles(machine)).start(command);
     },
     survives: keepsAll ? ['pause', 'kill', 'power'] : ['pause'],
   };

@@ -2,13 +2,14 @@ import { AsyncResource } from 'node:async_hooks';
 import fs from 'node:fs';
 import { promisify } from 'node:util';
 import { ChaosError } from '../base/errors.ts';
-import type { FileCalls, FileStatus } from '../base/file-system.ts';
+import type { FileCalls, FileStatus, FileSystem } from '../base/file-system.ts';
 import { OpenDirectory, OpenFileHandle } from './file-objects.ts';
 import { type AskedCall, type FileSteps, fileOperations } from './file-operations.ts';
 import { type HostedProcess, type NodeCallback, ProcessEnded } from './hosted-process.ts';
 import { refuseOthers } from './not-simulated.ts';
 import { provideProgramFiles } from './program-image.ts';
 import { type ModuleExports, replacedModule, setOwn } from './replaced-module.ts';
+import { tracedFiles } from './traced-files.ts';
 
 /** How long an asynchronous system call on stdin, stdout or stderr takes, in milliseconds of virtual time. */
 const printMs = 0.02;
@@ -24,12 +25,12 @@ type AnyCall = (...given: readonly unknown[]) => unknown;
  * directories (see program-image.ts). Functions that are not simulated throw, including any added in newer Node versions.
  */
 export function hostedFiles(hosted: HostedProcess, folder: string, process: NodeJS.Process): ModuleExports {
-  const disk = hosted.machine.files;
+  const disk = tracedFiles(hosted.machine);
   provideProgramFiles(disk, folder, homeOf(process));
   const made = fileOperations(() => process.cwd(), hosted.random);
   const operations = made.operations as unknown as Readonly<Record<string, Operation>>;
   const nativeRealpath = made.nativeRealpath as unknown as Operation;
-  const { now, later } = runnersOf(hosted);
+  const { now, later } = runnersOf(hosted, disk);
 
   const own: ModuleExports = {};
   const promises: ModuleExports = { constants: fs.constants };
@@ -129,8 +130,7 @@ interface Runners {
   later(begin: () => FileSteps<unknown>, settle: Settle): void;
 }
 
-function runnersOf(hosted: HostedProcess): Runners {
-  const disk = hosted.machine.files;
+function runnersOf(hosted: HostedProcess, disk: FileSystem): Runners {
   return {
     now: (begin) => {
       if (hosted.isDead) throw new ProcessEnded('the program has ended');

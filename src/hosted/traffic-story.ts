@@ -1,9 +1,11 @@
 import { isRecord } from '../base/value-checks.ts';
 import type { TracedEvent, TraceObserver, TraceStory } from '../system/observer.ts';
 import type { Focus, StoryStep } from '../system/story.ts';
+import { FileStory } from './file-story.ts';
+import type { TracedFileCall } from './traced-files.ts';
 import type { TracedMessage } from './traffic.ts';
 
-/** Shows the messages that simulated programs exchanged before an anomaly. */
+/** Shows the messages that simulated programs exchanged before an anomaly, and what they did to their files. */
 export const trafficObserver: TraceObserver = {
   parse: (line) => {
     try {
@@ -26,6 +28,7 @@ class TrafficStory implements TraceStory {
   readonly #keys: readonly string[];
   readonly #nodes: readonly string[];
   readonly #tell: (step: StoryStep) => void;
+  readonly #files: FileStory;
   /** In-flight messages, keyed by the connection's two endpoints. */
   readonly #sent = new Map<string, Sent[]>();
   /**
@@ -44,10 +47,18 @@ class TrafficStory implements TraceStory {
     this.#keys = typeof element === 'string' ? [element] : keys;
     this.#nodes = nodes;
     this.#tell = tell;
+    // A node that crashes, above all at its start, has often met a damaged file.
+    const suspects = anomaly.kind === 'node-crash' ? (anomaly.nodes ?? []) : [];
+    this.#files = new FileStory((text) => this.#keys.some((key) => names(text, key)), suspects);
   }
 
   take(timeNs: number, event: TracedEvent): void {
-    const message = event as TracedMessage;
+    const message = event as TracedMessage | TracedFileCall;
+    if (message.what === 'file') {
+      const step = this.#files.stepOf(timeNs, message);
+      if (step !== null) this.#tell(step);
+      return;
+    }
     const connection = `${message.from} ${message.to}`;
     const sent = this.#sent.get(connection) ?? [];
     if (this.#keys.some((key) => names(message.text, key))) this.#cited.add(connection);

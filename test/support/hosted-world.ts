@@ -19,6 +19,8 @@ export interface HostedRun {
   readonly impairments?: Readonly<Record<string, DiskImpairment>>;
   /** When the process of a machine is killed, or its power is cut. The program is started again at once. */
   readonly endsMs?: Readonly<Record<string, readonly [atMs: number, how: 'crash' | 'powerLoss']>>;
+  /** Receives the lines of the machines' traces. */
+  readonly traced?: (line: string) => void;
 }
 
 /** A program that does not run yet, on a machine of its own. */
@@ -42,11 +44,13 @@ export async function runHosted(programs: Readonly<Record<string, string>>, run:
     endsMs = {},
     impairments = {},
     endsWhenIdle = false,
+    traced,
   } = run;
   const world = memoryWorld(seed);
   const random = seededRandom(seed);
   const cluster = { nodes: Object.keys(programs).map((name) => ({ name, host: name })), dependencies: [] };
   const lines: string[] = [];
+  const trace = traced === undefined ? null : { nowNs: () => world.clock.nowNs(), append: traced };
   for (const [node, file] of Object.entries(programs)) {
     const host = world.host(node);
     const begin = (start: number): void => {
@@ -56,7 +60,7 @@ export async function runHosted(programs: Readonly<Record<string, string>>, run:
         host.crash();
       };
       const program = new Program(
-        { node, cluster, ...host.start(), random, log, exit },
+        { node, cluster, ...host.start(), random, log, exit, trace },
         { file, environment, arguments: [], start, endsWhenIdle },
       );
       void program.run();

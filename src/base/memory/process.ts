@@ -26,7 +26,8 @@ export class VirtualProcess {
    * processes, whose events are called directly.
    */
   enter: Enter | null = null;
-  onEnd: (() => void) | null = null;
+  /** The functions to call when the process is killed. */
+  readonly whenEnded: (() => void)[] = [];
   #state: 'running' | 'paused' | 'resuming' | 'dead' = 'running';
   #held: (() => void)[] = [];
   /** The time at which the process's latest blocking call, such as a synchronous disk read, completes. */
@@ -87,7 +88,7 @@ export class VirtualProcess {
   kill(): void {
     this.#state = 'dead';
     this.#held = [];
-    this.onEnd?.();
+    for (const ended of this.whenEnded.splice(0)) ended();
   }
 
   #deliverNextHeld(): void {

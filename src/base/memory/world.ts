@@ -129,7 +129,7 @@ function memoryHost(
             started.process.enter = enter;
           },
           onEnd: (ended) => {
-            started.process.onEnd = ended;
+            started.process.whenEnded.push(ended);
           },
           hold: clock.hold,
         },

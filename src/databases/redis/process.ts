@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { present } from '../../base/assert.ts';
 import type { Timer } from '../../base/clock.ts';
 import { ChaosError } from '../../base/errors.ts';
-import type { FileCalls } from '../../base/file-system.ts';
+import type { FileCalls, FileSystem } from '../../base/file-system.ts';
 import type { Address } from '../../base/network.ts';
 import type { Sockets } from '../../base/sockets.ts';
 import type { SimulatedMachine } from '../../system/definition.ts';
@@ -64,6 +64,7 @@ const jump = new Error('a jump of Lua');
 export class RedisProcess {
   readonly #machine: SimulatedMachine;
   readonly #sockets: Sockets;
+  readonly #files: FileSystem;
   readonly #wasi: Wasi;
   readonly #redis: RedisFunctions;
   /** Connections that Redis has not yet accepted, keyed by listener descriptor. */
@@ -76,10 +77,11 @@ export class RedisProcess {
   /** Called when Redis exits after being asked to shut down. */
   #ended: (() => void) | null = null;
 
-  constructor(machine: SimulatedMachine, sockets: Sockets) {
+  constructor(machine: SimulatedMachine, sockets: Sockets, files: FileSystem) {
     this.#machine = machine;
     this.#sockets = sockets;
-    const { clock, files, node, start, log } = machine;
+    this.#files = files;
+    const { clock, node, start, log } = machine;
     const random = machine.random.fork(`redis on ${node}, start ${start}`);
     this.#wasi = new Wasi({ clock, files, random, print: log });
     this.#redis = this.#instance(this.#wasi);
@@ -194,7 +196,7 @@ export class RedisProcess {
 
       sync_later: (job: number, fd: number) => {
         const file = present(wasi.open.get(fd)?.fd, 'Redis syncs files only');
-        this.#machine.files.later('sync', [file], (outcome) => {
+        this.#files.later('sync', [file], (outcome) => {
           if (!outcome.ok) wasi.diskError = outcome.error;
           this.#enter(() => redis().end_job(job, outcome.ok ? 0 : errorNumber(outcome.error)));
         });
@@ -278,7 +280,7 @@ export class RedisProcess {
     const { name, given, result } = next;
     const [first, ...rest] = given;
     const real = [typeof first === 'number' ? descriptors.get(first) : first, ...rest];
-    this.#machine.files.later(name, real as Parameters<FileCalls[typeof name]>, (outcome) => {
+    this.#files.later(name, real as Parameters<FileCalls[typeof name]>, (outcome) => {
       if (isStopped()) return;
       if (!outcome.ok) {
         done(true);
