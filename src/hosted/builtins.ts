@@ -1,3 +1,4 @@
+import { EventEmitter } from 'node:events';
 import type fs from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
 import os from 'node:os';
@@ -9,7 +10,7 @@ import type { HostedProcess } from './hosted-process.ts';
 import { hostedHttp } from './http.ts';
 import { hostedHttp2 } from './http2.ts';
 import { hostedNet } from './net.ts';
-import { NotSimulated, refusedModule } from './not-simulated.ts';
+import { NotSimulated, refusedModule, refuseOthers } from './not-simulated.ts';
 import { type ModuleExports, replacedModule } from './replaced-module.ts';
 import type { HostedTimers } from './timers.ts';
 import { type HostedTls, hostedHttps, hostedTls } from './tls.ts';
@@ -52,6 +53,7 @@ export function hostedBuiltins(hosted: HostedProcess, parts: Parts): (name: stri
   const { process, timers, crypto, folder, requireFrom } = parts;
   const made = new Map<string, unknown>();
   const make: Readonly<Record<string, () => unknown>> = {
+    cluster: hostedCluster,
     console: () => hosted.globals?.console,
     crypto: () => crypto,
     dns: () => hostedDns(hosted),
@@ -69,6 +71,7 @@ export function hostedBuiltins(hosted: HostedProcess, parts: Parts): (name: stri
     os: () => hostedSystem(hosted, process),
     perf_hooks: () => replacedModule(nodeRequire('node:perf_hooks'), { performance: hosted.globals?.performance }),
     process: () => process,
+    sqlite: () => refusedModule('sqlite', nodeRequire('node:sqlite')),
     timers: () => timers,
     'timers/promises': () => timers.promises,
     tls: () => tls().module,
@@ -97,6 +100,13 @@ function others(name: string): unknown {
   if (!isBuiltin(name)) throw new NotSimulated(`node:${name}`);
   const module = nodeRequire(`node:${name}`) as object;
   return harmless.has(name) ? module : refusedModule(name, module, allowedFunctions[name]);
+}
+
+/** Creates `node:cluster` for a primary process that never has workers. Loggers such as log4js listen to it in any case. */
+function hostedCluster(): object {
+  const own = Object.assign(new EventEmitter(), { isPrimary: true, isMaster: true, isWorker: false, workers: {} });
+  refuseOthers(own as unknown as ModuleExports, nodeRequire('node:cluster'), 'cluster', new Set());
+  return own;
 }
 
 /** Creates `node:os` for a simulated program. It reports fixed CPU and memory values. */

@@ -1,7 +1,7 @@
 import { isBuiltin } from 'node:module';
 import { resolve } from 'node:path';
-import { parseEnv } from 'node:util';
-import { refusedModule, refuseOthers } from './not-simulated.ts';
+import { parseEnv, types } from 'node:util';
+import { refuse, refusedModule, refuseOthers } from './not-simulated.ts';
 import { type ModuleExports, replacedModule, setOwn } from './replaced-module.ts';
 import { fileError } from './system-error.ts';
 
@@ -31,6 +31,8 @@ export function confineProcess(own: NodeJS.Process, builtin: (name: string) => u
       for (const [name, value] of Object.entries(parseEnv(files().readFileSync(path, 'utf8')))) own.env[name] ??= value;
     },
     getBuiltinModule: (name: string) => (isBuiltin(name) ? builtin(name.replace(/^node:/, '')) : undefined),
+    // The packages of single lodash functions get their type checks this way.
+    binding: (name: string) => (name === 'util' ? types : refuse('process.binding')),
     umask: () => 0o022,
     getgroups: () => [0],
     constrainedMemory: () => 4e9,

@@ -124,7 +124,8 @@ function takeOverGlobals(): void {
     });
   }
   // These methods of the real `process` would touch the real machine. Redirect calls from a simulated program to that program's own versions.
-  for (const name of ['getBuiltinModule', 'binding', '_linkedBinding', 'dlopen', 'chdir', 'loadEnvFile']) {
+  // `path.resolve` calls the real `process.cwd`.
+  for (const name of ['getBuiltinModule', 'binding', '_linkedBinding', 'dlopen', 'cwd', 'chdir', 'loadEnvFile']) {
     const onReal = Reflect.get(process, name) as () => unknown;
     Reflect.set(process, name, (...values: readonly unknown[]): unknown => {
       const own = current?.globals?.['process'] as Record<string, () => unknown> | undefined;

@@ -2,6 +2,14 @@ import { recognizeCopies } from '../base/errors.ts';
 import { reportRefusal } from './current.ts';
 import { type ModuleExports, setOwn } from './replaced-module.ts';
 
+const sqliteRemedy =
+  ', because it would use the real disk. Use the package node-sqlite3-wasm, which works on the simulated disk (docs/databases.md), or `--backend docker`';
+
+/** Whether a refused function or add-on is part of SQLite in machine code. */
+export function isSqlite(what: string): boolean {
+  return /^sqlite\.|(?:better[-_]sqlite3|node_sqlite3|@libsql\W).*\.node$/.test(what);
+}
+
 /** Thrown by Node functions that would let a program escape the simulation. */
 export class NotSimulated extends Error {
   override readonly name = 'NotSimulated';
@@ -9,7 +17,7 @@ export class NotSimulated extends Error {
 
   /** `what` is the function's name, such as `child_process.spawn`. The message includes the program's call site. */
   constructor(what: string) {
-    super(`${what} is not simulated${callerOf(new Error(what).stack)}`);
+    super(`${what} is not simulated${callerOf(new Error(what).stack)}${isSqlite(what) ? sqliteRemedy : ''}`);
   }
 
   static {
@@ -40,12 +48,14 @@ export function refusedModule(name: string, module: object, allowed: readonly st
 }
 
 export function refusedFunction(what: string, value: object = () => undefined): object {
-  const refuse = (): never => {
-    const error = new NotSimulated(what);
-    reportRefusal(error);
-    throw error;
-  };
-  return new Proxy(value, { apply: refuse, construct: refuse });
+  return new Proxy(value, { apply: () => refuse(what), construct: () => refuse(what) });
+}
+
+/** Throws `NotSimulated`, and reports the refusal to the harness in case the program catches the error. */
+export function refuse(what: string): never {
+  const error = new NotSimulated(what);
+  reportRefusal(error);
+  throw error;
 }
 
 /** Adds a throwing stub to `own` for each function in `real` that `own` does not define, except those listed in `harmless`. */

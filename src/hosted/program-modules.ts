@@ -5,7 +5,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { entryOf } from '../base/multimap.ts';
 import { builtFolder } from '../base/real/package-folder.ts';
 import { globalNames, type HostedGlobals } from './globals.ts';
-import { NotSimulated } from './not-simulated.ts';
+import { isSqlite, NotSimulated, refuse } from './not-simulated.ts';
 import { programCode, programSource } from './program-source.ts';
 import { translator } from './translated-code.ts';
 
@@ -52,6 +52,8 @@ function fileOf(id: string, importer: string): string {
   try {
     return realRequire(importer).resolve(path);
   } catch (error) {
+    // This version of Node lacks the module. Let Node throw its usual error, which packages recognize.
+    if (id.startsWith('node:')) realRequire(importer)(id);
     // Node's `require` cannot resolve TypeScript files or ESM-only packages, so fall back to the `import` resolution rules.
     const found = translator.esmResolve(path, { parentURL: pathToFileURL(importer).href, try: true });
     if (found === undefined) throw error;
@@ -144,7 +146,12 @@ export class ProgramModules {
   #load(file: string, parent: ProgramModule | null): unknown {
     const known = this.#modules[file];
     if (known !== undefined) return known.exports;
-    if (file.endsWith('.node')) throw new NotSimulated(`the add-on ${file}`);
+    if (file.endsWith('.node')) {
+      const what = `the add-on ${file}`;
+      // Many packages try an add-on and fall back to JavaScript. Those of SQLite have no fallback.
+      if (isSqlite(what)) refuse(what);
+      throw new NotSimulated(what);
+    }
     this.#evaluate(file, true, parent);
     return this.#modules[file]?.exports;
   }

@@ -172,6 +172,8 @@ it.each([
   ["require('module')._load('fs').existsSync('/etc/passwd')", 'false'],
   ["require('module').prototype.require.call(module, 'fs').existsSync('/etc/passwd')", 'false'],
   ["process.chdir('/data') ?? require('fs').writeFileSync('x', '') ?? require('fs').readdirSync('/data')", "[ 'x' ]"],
+  ["process.chdir('/data') ?? require('path').resolve('x')", '/data/x'],
+  ["require('node:missing')", 'ERR_UNKNOWN_BUILTIN_MODULE'],
   ["process.loadEnvFile('/etc/passwd')", 'ENOENT'],
   ["process.binding('fs')", 'process.binding is not simulated'],
   ["process.report.writeReport('report')", 'process.report.writeReport is not simulated'],

@@ -1,3 +1,4 @@
+import cluster from 'node:cluster';
 import crypto from 'node:crypto';
 import dns from 'node:dns';
 import { once } from 'node:events';
@@ -145,4 +146,11 @@ export function hasGlobals() {
   say('global', ownGlobal, globalThis.ownGlobal, globalThis === global, typeof otherGlobal);
   delete globalThis.ownGlobal;
   say('global', typeof ownGlobal, console instanceof console.Console);
+}
+
+export function isPrimaryWithoutWorkers() {
+  const listener = () => undefined;
+  cluster.on('message', listener).removeListener('message', listener);
+  say('cluster', cluster.isPrimary, cluster.isWorker, Object.keys(cluster.workers).length, cluster.worker);
+  say('types', process.binding('util').isDate(new Date()));
 }
