@@ -72,5 +72,7 @@ jobs:
         with: { persist-credentials: false }
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with: { node-version: "${{ matrix.node }}", package-manager-cache: false }
+      - name: Install the real databases, and the compiler for the simulated Redis
+        run: sudo apt-get update && sudo apt-get install -y postgresql redis-server clang lld wasi-libc libclang-rt-dev-wasm32
       - name: Compare programs with simulated ones
-        run: npm ci && npm run build && node bench/packages/run.mjs
+        run: npm ci && npm run build && npm run redis && node bench/packages/run.mjs

@@ -1,26 +1,13 @@
-import { createServer } from 'node:net';
+import { once } from 'node:events';
 import pg from 'pg';
 
-/** A message of PostgreSQL's protocol. */
-function message(type, body) {
-  const head = Buffer.alloc(5, type);
-  head.writeInt32BE(body.length + 4, 1);
-  return Buffer.concat([head, Buffer.from(body)]);
-}
-const ready = message('Z', 'I');
-const column = [0, 1, 110, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 23, 0, 4, 255, 255, 255, 255, 0, 0];
-const row = [0, 1, 0, 0, 0, 1, 0x37];
-
-createServer((socket) => {
-  socket.once('data', () => {
-    socket.write(Buffer.concat([message('R', [0, 0, 0, 0]), ready]));
-    socket.on('data', () => {
-      socket.write(Buffer.concat([message('T', column), message('D', row), message('C', 'SELECT 1\0'), ready]));
-    });
-  });
-}).listen(5433, async () => {
-  const pool = new pg.Pool({ host: '127.0.0.1', port: 5433, user: 'user', database: 'database' });
-  const results = await Promise.all([pool.query('select 7 as n'), pool.query('select 7 as n')]);
-  console.log(results.map(({ rows }) => rows));
-  process.exit();
-});
+const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL, max: 4 });
+await pool.query('create table items (id serial primary key, amount int unique)');
+await Promise.all([1, 2, 3, 4, 5, 6].map((amount) => pool.query('insert into items (amount) values ($1)', [amount])));
+console.log(await pool.query('insert into items (amount) values (1)').catch(({ code, detail }) => [code, detail]));
+const client = await pool.connect();
+await client.query('listen news');
+const [[{ payload }]] = await Promise.all([once(client, 'notification'), pool.query("notify news, 'hello'")]);
+client.release();
+console.log(payload, (await pool.query('select sum(amount)::int from items')).rows);
+await pool.end();

@@ -1,12 +1,12 @@
 import { setTimeout } from 'node:timers/promises';
 import { createClient } from 'redis';
-import { listen } from './small-redis.js';
 
-await listen(6380);
-const redis = createClient({ url: 'redis://127.0.0.1:6380', RESP: 2 });
-await redis.connect();
-await redis.set('a', '1', { PX: 100 });
+const redis = await createClient({ url: process.env.REDIS_URL }).connect();
+const listener = await redis.duplicate().connect();
+await listener.subscribe('news', (message) => console.log(message));
+await redis.set('a', '1', { PX: 1000 });
 console.log(await redis.get('a'));
-await setTimeout(200);
+await redis.publish('news', 'hello');
+await setTimeout(1100);
 console.log(await redis.get('a'));
-process.exit();
+await Promise.all([redis.close(), listener.close()]);

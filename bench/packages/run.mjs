@@ -1,6 +1,7 @@
 /**
  * Runs programs that use popular packages: on Node.js itself, and twice in a simulation. The simulated ones must print what the real one prints, and
- * both the same at the same virtual times. Build first, then:
+ * both must have the same trace. Programs with a database get a real server on Node.js (servers.mjs), and `postgres()` or `redis()` in the simulation.
+ * After `npm run build && npm run redis`:
  *
  *   node bench/packages/run.mjs             all programs of this folder
  *   node bench/packages/run.mjs express pg  some of them
@@ -8,15 +9,18 @@
  * The packages are installed in a temporary folder, or in FOLDER if that variable is set, which serves for other versions of Node.js again.
  */
 import { execFile, execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, parse } from 'node:path';
 import { memoryWorld } from '../../dist/base/memory/world.js';
 import { seededRandom } from '../../dist/base/random.js';
+import { postgres } from '../../dist/databases/postgres.js';
+import { redis } from '../../dist/databases/redis.js';
 import { Program } from '../../dist/hosted/program.js';
+import { startPostgres, startRedis } from './servers.mjs';
 
 const source = import.meta.dirname;
-const helpers = ['run.mjs', 'small-redis.js', 'package.json', 'package-lock.json'];
+const helpers = ['run.mjs', 'servers.mjs', 'package.json', 'package-lock.json'];
 const files = readdirSync(source).filter((file) => !helpers.includes(file));
 const chosen = process.argv.slice(2);
 const folder = process.env.FOLDER ?? mkdtempSync(join(tmpdir(), 'packages-'));
@@ -33,26 +37,55 @@ if (!existsSync(join(folder, 'key.pem'))) {
   });
 }
 
+/** A program that names one of these environment variables gets a new server of that kind. */
+const servers = [
+  { variable: 'DATABASE_URL', url: 'postgres://postgres@PLACE/postgres', simulated: postgres(), start: startPostgres },
+  { variable: 'REDIS_URL', url: 'redis://PLACE', simulated: redis(), start: startRedis },
+];
+
 /** Resolves to what the program prints on Node.js itself. */
-function runReally(file) {
-  return new Promise((resolve) => {
-    execFile(process.execPath, [file], { cwd: folder, timeout: 60_000 }, (error, output, errors) => {
+async function runReally(file, server) {
+  const started = await server?.start();
+  const env = { ...process.env, TMPDIR: mkdtempSync(join(tmpdir(), 'program-')) };
+  if (started) env[server.variable] = server.url.replace('PLACE', `127.0.0.1:${started.port}`);
+  const printed = await new Promise((resolve) => {
+    execFile(process.execPath, [file], { cwd: folder, env, timeout: 60_000 }, (error, output, errors) => {
       resolve(error === null ? output.trimEnd() : `${output}${errors || error}`);
     });
   });
+  await started?.stop();
+  rmSync(env.TMPDIR, { recursive: true });
+  return printed;
 }
 
-/** Resolves to what the program prints in a simulation, each part with its virtual time. */
-async function runSimulated(file) {
+/** Resolves to the lines that the program prints in a simulation, and to the trace: lines, messages and file operations, with their virtual times. */
+async function runSimulated(file, server) {
   const world = memoryWorld(7);
-  const host = world.host('n1');
-  const parts = [];
-  const log = (text) => parts.push({ ms: world.clock.nowNs() / 1e6, text });
-  const cluster = { nodes: [{ name: 'n1', host: 'n1' }], dependencies: [] };
-  const machine = { node: 'n1', cluster, ...host.start(), random: seededRandom(7), log, exit: () => host.crash() };
-  void new Program(machine, { file, environment: {}, arguments: [], start: 1, endsWhenIdle: true }).run();
-  await world.clock.run(10e9);
-  return parts;
+  const lines = [];
+  const trace = [];
+  const cluster = { nodes: [{ name: 'n1', host: 'n1' }], dependencies: [{ name: 'db', host: 'db' }] };
+  const stops = new Set();
+  const machineOf = (node, log) => {
+    const host = world.host(node);
+    const stop = () => void (stops.delete(stop) && host.crash());
+    stops.add(stop);
+    return {
+      ...{ node, start: 1, cluster, ...host.start(), random: seededRandom(7), log, exit: stop },
+      trace: { nowNs: () => world.clock.nowNs(), append: (text) => trace.push(text) },
+      ...{ onTerminate: () => undefined, notTried: () => undefined },
+    };
+  };
+  const log = (line) => {
+    lines.push(line);
+    trace.push(`${world.clock.nowNs()} ${line}`);
+  };
+  const environment = server ? { [server.variable]: server.url.replace('PLACE', `db:${server.simulated.port}`) } : {};
+  const program = new Program(machineOf('n1', log), { file, environment, arguments: [], start: 1, endsWhenIdle: true });
+  const serves = Promise.resolve(server?.simulated.simulate(machineOf('db', () => undefined)));
+  const started = serves.then(() => void program.run());
+  await Promise.all([started, world.clock.run(10e9)]);
+  for (const stop of stops) stop();
+  return { printed: lines.join('\n').trimEnd(), trace };
 }
 
 /** TypeScript needs no build from Node.js 22.18 on. */
@@ -62,19 +95,17 @@ for (const file of files) {
   const { name, ext } = parse(file);
   if (chosen.length > 0 && !chosen.includes(name)) continue;
   const path = join(folder, file);
-  const first = await runSimulated(path);
-  const second = await runSimulated(path);
-  const simulated = first
-    .map(({ text }) => text)
-    .join('\n')
-    .trimEnd();
-  const real = ext === '.ts' && !runsTypeScript ? simulated : await runReally(path);
+  const server = servers.find(({ variable }) => readFileSync(path, 'utf8').includes(variable));
+  const { printed, trace } = await runSimulated(path, server);
+  const { trace: again } = await runSimulated(path, server);
+  const real = ext === '.ts' && !runsTypeScript ? printed : await runReally(path, server);
+  const differs = [...trace, undefined].findIndex((line, place) => line !== again[place]);
   const problems = [
-    ...(simulated === real ? [] : [`prints\n${simulated}\ninstead of\n${real}`]),
-    ...(JSON.stringify(first) === JSON.stringify(second) ? [] : ['differs when it is run again']),
+    ...(printed === real ? [] : [`prints\n${printed}\ninstead of\n${real}`]),
+    ...(differs < 0 ? [] : [`differs when it is run again:\n${trace[differs]}\n${again[differs]}`]),
   ];
   if (problems.length > 0) failures += 1;
-  console.log(`${name}: ${problems.join('; ') || 'the same'}`);
+  console.log(`${name}: ${problems.join('; ') || `the same, with a trace of ${trace.length} lines`}`);
 }
 console.log(`${failures} of the programs failed on Node.js ${process.version}`);
 if (process.env.FOLDER === undefined) rmSync(folder, { recursive: true });

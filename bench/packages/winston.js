@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import winston from 'winston';
 
-const filename = join(tmpdir(), `simulated-packages-${process.pid}.log`);
+const filename = join(tmpdir(), 'service.log');
 const { Console, File } = winston.transports;
 const log = winston.createLogger({ transports: [new Console(), new File({ filename })] });
 log.info('hello');
