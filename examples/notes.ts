@@ -1,0 +1,27 @@
+/**
+ * A service that keeps its notes by the package lowdb 7.0.1, which is unmodified. After a power cut it sometimes cannot read its file:
+ *
+ *   npm install --prefix examples/notes --ignore-scripts
+ *   npx raft-chaos run --system examples/notes.ts --workload examples/whole-notes.ts --backend sim --seeds 100
+ *
+ * The cause: lowdb writes a new file and renames it, but does not sync it first. So the disk may have the new name without the contents.
+ *
+ * With `--option writer=write-file-atomic`, the file can always be read. It may still lack the last notes, because nobody syncs its directory.
+ */
+import { defineSystem } from 'raft-chaos';
+
+export default defineSystem({
+  name: 'notes',
+  program: './notes/server.js',
+  port: 3000,
+  nodes: 1,
+  options: { writer: { summary: 'who writes the file', default: 'lowdb', values: ['lowdb', 'write-file-atomic'] } },
+  environment: (_, { options }) => ({ WRITER: options.writer }),
+  survives: ['power'],
+  clients: {
+    'whole-notes': (node) => ({
+      save: (note: string) => node.post('/', note),
+      read: () => node.get<string[]>('/'),
+    }),
+  },
+});

@@ -1,0 +1,32 @@
+import { defineWorkload, mix, readAt } from 'raft-chaos';
+import { ownPromise } from 'raft-chaos/checker';
+
+interface NotesClient {
+  save(note: string): Promise<unknown>;
+  read(): Promise<readonly string[]>;
+}
+
+/** Finds notes that nobody has saved. Notes may be lost: the workload `set` is for services that promise more. */
+const wholeNotes = ownPromise((calls) => {
+  const saved = new Set(calls.filter(({ f }) => f === 'save').map(({ asked }) => asked));
+  return calls.flatMap((call) => {
+    if (call.f !== 'read' || call.outcome !== 'ok') return [];
+    const damaged = (call.answer as readonly string[]).find((note) => !saved.has(note));
+    if (damaged === undefined) return [];
+    return [{ kind: 'damaged-note', sentence: `Nobody saved the note ${JSON.stringify(damaged)}.`, calls: [call] }];
+  });
+});
+
+/** Saves notes and reads them. As in every workload, the service must also start and answer again after each fault. */
+export default defineWorkload<NotesClient>({
+  name: 'whole-notes',
+  summary: 'saves notes and reads them; judged by whether each note that is read is whole',
+  start: () => {
+    let last = 0;
+    const save = () => ({ f: 'save', value: `note ${++last}` });
+    const read = () => ({ f: 'read' });
+    return { next: mix([9, save], [1, read]), probe: save, finalReads: (nodes) => readAt(nodes, read()) };
+  },
+  operations: { save: (client, note: string) => client.save(note), read: (client) => client.read() },
+  checkers: { 'whole-notes': wholeNotes },
+});
