@@ -1,6 +1,7 @@
 import { isBuiltin } from 'node:module';
 import { resolve } from 'node:path';
 import { parseEnv, types } from 'node:util';
+import type { HostedProcess } from './hosted-process.ts';
 import { refuse, refusedModule, refuseOthers } from './not-simulated.ts';
 import { type ModuleExports, replacedModule, setOwn } from './replaced-module.ts';
 import { fileError } from './system-error.ts';
@@ -15,17 +16,16 @@ const harmless = new Set([
  * Replaces the methods on a program's `process` object that would touch the real machine, such as `chdir`. `builtin` returns the program's version of
  * a built-in Node module.
  */
-export function confineProcess(own: NodeJS.Process, builtin: (name: string) => unknown): void {
-  let folder = own.cwd();
+export function confineProcess(hosted: HostedProcess, own: NodeJS.Process, builtin: (name: string) => unknown): void {
   const files = () => builtin('fs') as typeof import('node:fs');
   const replaced: ModuleExports = {
-    cwd: () => folder,
+    cwd: () => hosted.workingFolder,
     chdir: (path: string) => {
-      const next = resolve(folder, path);
+      const next = resolve(hosted.workingFolder, path);
       const found = files().statSync(next, { throwIfNoEntry: false });
       if (found?.isDirectory() !== true)
-        throw fileError(found === undefined ? 'ENOENT' : 'ENOTDIR', 'chdir', folder, path);
-      folder = next;
+        throw fileError(found === undefined ? 'ENOENT' : 'ENOTDIR', 'chdir', hosted.workingFolder, path);
+      hosted.workingFolder = next;
     },
     loadEnvFile: (path = '.env') => {
       for (const [name, value] of Object.entries(parseEnv(files().readFileSync(path, 'utf8')))) own.env[name] ??= value;

@@ -27,7 +27,7 @@ type AnyCall = (...given: readonly unknown[]) => unknown;
 export function hostedFiles(hosted: HostedProcess, folder: string, process: NodeJS.Process): ModuleExports {
   const disk = tracedFiles(hosted.machine);
   provideProgramFiles(disk, folder, homeOf(process));
-  const made = fileOperations(() => process.cwd(), hosted.random);
+  const made = fileOperations(() => hosted.workingFolder, hosted.random);
   const operations = made.operations as unknown as Readonly<Record<string, Operation>>;
   const nativeRealpath = made.nativeRealpath as unknown as Operation;
   const { now, later } = runnersOf(hosted, disk);

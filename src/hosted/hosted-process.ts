@@ -65,6 +65,8 @@ export class HostedProcess {
   /** The `AsyncLocalStorage` context for events that the program did not initiate, such as an incoming connection. */
   readonly scope = new AsyncResource('PROCESS');
   isDead = false;
+  /** The working directory. File operations read it here, because programs may replace `process.cwd`, as graceful-fs does. */
+  workingFolder = '/';
   /** The open connections, including TLS connections. */
   readonly streams = new Set<object>();
   /** The program's globals. Set before the program runs. */

@@ -9,8 +9,6 @@ export interface ProgramStart {
   readonly start: number;
   readonly environment: Readonly<Record<string, string>>;
   readonly arguments: readonly string[];
-  /** The working directory. */
-  readonly folder: string;
 }
 
 const { signals } = constants;
@@ -41,7 +39,6 @@ export function processObject(hosted: HostedProcess, started: ProgramStart): Nod
     title: 'node',
     pid: ownPid,
     ppid: 1,
-    cwd: () => started.folder,
     uptime: () => clock.nowNs() / 1e9,
     hrtime: highResolutionTime(() => clock.nowNs()),
     memoryUsage: Object.assign(() => memory, { rss: () => memory.rss }),

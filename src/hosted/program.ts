@@ -40,12 +40,13 @@ export class Program {
     const { file, start, given } = options;
     const folder = programFolder(file);
     const hosted = new HostedProcess(machine, start, options.endsWhenIdle ?? false);
-    const process = processObject(hosted, { ...options, folder, arguments: [file, ...options.arguments] });
+    hosted.workingFolder = folder;
+    const process = processObject(hosted, { ...options, arguments: [file, ...options.arguments] });
     const timers = hostedTimers(hosted);
     const crypto = hostedCrypto(hosted);
     const requireFrom = (from: string): NodeJS.Require => modules.requireFrom(from);
     const builtin = hostedBuiltins(hosted, { process, timers, crypto: crypto.module, folder, requireFrom });
-    confineProcess(process, builtin);
+    confineProcess(hosted, process, builtin);
     const globals = hostedGlobals(hosted, {
       process,
       timers,

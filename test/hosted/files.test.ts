@@ -173,6 +173,7 @@ it.each([
   ["require('module').prototype.require.call(module, 'fs').existsSync('/etc/passwd')", 'false'],
   ["process.chdir('/data') ?? require('fs').writeFileSync('x', '') ?? require('fs').readdirSync('/data')", "[ 'x' ]"],
   ["process.chdir('/data') ?? require('path').resolve('x')", '/data/x'],
+  ["(process.cwd = () => '/data') && require('fs').existsSync('main.js')", 'true'],
   ["require('node:missing')", 'ERR_UNKNOWN_BUILTIN_MODULE'],
   ["process.loadEnvFile('/etc/passwd')", 'ENOENT'],
   ["process.binding('fs')", 'process.binding is not simulated'],
