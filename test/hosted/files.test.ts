@@ -174,7 +174,7 @@ it.each([
   ["process.chdir('/data') ?? require('fs').writeFileSync('x', '') ?? require('fs').readdirSync('/data')", "[ 'x' ]"],
   ["process.chdir('/data') ?? require('path').resolve('x')", '/data/x'],
   ["(process.cwd = () => '/data') && require('fs').existsSync('main.js')", 'true'],
-  ["require('node:missing')", 'ERR_UNKNOWN_BUILTIN_MODULE'],
+  ["require('node:missing')", 'No such built-in module: node:missing'],
   ["process.loadEnvFile('/etc/passwd')", 'ENOENT'],
   ["process.binding('fs')", 'process.binding is not simulated'],
   ["process.report.writeReport('report')", 'process.report.writeReport is not simulated'],
