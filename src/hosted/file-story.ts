@@ -2,7 +2,7 @@ import { plural } from '../base/figures.ts';
 import type { StoryStep } from '../system/story.ts';
 import type { TracedFileCall } from './traced-files.ts';
 
-/** What the trace has shown of a file that a node has changed. */
+/** The state of a file that a node has changed, according to the trace. */
 interface ChangedFile {
   /** Whether the file has changes that no sync has followed. */
   isUnsynced: boolean;
