@@ -3,8 +3,8 @@
  *
  *   npx raft-chaos run --system examples/webdis.ts
  *
- * Webdis has a bug of its own: if a client gives up, its late answer may go to another client. This module's client rejects such answers. With
- * `--option answers=trusted` it believes them, and reads are stale.
+ * With a client that trusts every answer (`--option answers=trusted`), reads have been stale. The likely cause is that a late answer goes to another
+ * client, so by default this module's client rejects answers that do not name its request.
  *
  * `--option appendonly=no` plants a bug: Redis keeps no log, and loses acknowledged requests when it is killed.
  */

@@ -11,6 +11,8 @@ export interface RecoveryValue {
   readonly answeredAfterMs: Readonly<Record<string, number | null>>;
   /** The nodes that did not respond, keyed by name. Absent if all nodes responded. */
   readonly silent?: Readonly<Record<string, SilentNode>>;
+  /** The nodes that responded, but declined every operation until the timeout, for example with "sold out". Absent if there are none. */
+  readonly declining?: readonly string[];
   /** The state that each node reported when the wait ended, or null for a node that did not respond. Absent if all nodes recovered. */
   readonly states?: Readonly<Record<string, ClaimedRole | null>>;
   /** The time until all nodes were voters, in milliseconds. Null if they never all became voters, and absent if this was not checked. */
@@ -49,12 +51,18 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
     answeredAfterMs,
     membersAfterMs,
     silent: known = {},
+    declining = [],
     states = {},
   } = operation.value as RecoveryValue;
   const silent = Object.keys(answeredAfterMs).filter((node) => answeredAfterMs[node] === null);
   const times = Object.values(answeredAfterMs).filter((afterMs) => afterMs !== null);
   const stats = { answeredAfterMs, ...(membersAfterMs === undefined ? {} : { membersAfterMs }) };
   if (silent.length === 0 && membersAfterMs !== null) {
+    // Declining may be correct, or the system may be stuck. The history cannot tell which.
+    if (declining.length > 0) {
+      const reason = `${enumeration(declining.toSorted())} declined every operation after the faults, so it is not known whether writes work again`;
+      return { valid: 'unknown', reason, anomalies: [], stats };
+    }
     return {
       valid: true,
       reason: `every node answered within ${Math.max(0, ...times)} ms of the last heal`,

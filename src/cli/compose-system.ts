@@ -16,8 +16,9 @@ export function systemOfCompose(path: string, text: string, environment: NodeJS.
   const isNeeded = ({ name, isStore }: ComposeService): boolean =>
     isStore || services.some((other) => other.name !== name && other.needs.includes(name));
   // Assume that clients talk to the services that no other service depends on, such as an API but not its database. If every service is a dependency
-  // of another, assume that clients talk to all of them.
-  const serving = services.every(isNeeded) ? services : services.filter((one) => !isNeeded(one));
+  // of another, assume that clients talk to all that are not databases.
+  const candidates = [services.filter((one) => !isNeeded(one)), services.filter(({ isStore }) => !isStore)];
+  const serving = candidates.find((some) => some.length > 0) ?? services;
   const dependencies = services.filter((service) => !serving.includes(service)).flatMap(({ nodes }) => nodes);
   const port = serving.find((service) => service.port !== null)?.port ?? null;
   const health = serving.find(({ healthPath }) => healthPath !== null)?.healthPath ?? null;

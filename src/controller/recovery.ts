@@ -42,9 +42,14 @@ export async function awaitRecovery(
   // the network came back in between, the cluster did not get its full time to recover.
   const closedAtFirst = closedLinks(cluster).catch(() => []);
   const silent: { [node: string]: SilentNode } = {};
+  const declining: string[] = [];
   const untilAnswers = async (node: string): Promise<number | null> => {
     const last = await untilSucceeds(cluster, workload, perform, node, deadline);
-    if (isServed(last)) return sinceStartMs();
+    if (last.type === 'ok') return sinceStartMs();
+    if (last.type === 'fail' && last.error?.code === 'declined') {
+      declining.push(node);
+      return sinceStartMs();
+    }
     silent[node] = { error: errorInWords(last), output: await cluster.lastWords(node).catch(() => '') };
     return null;
   };
@@ -64,6 +69,7 @@ export async function awaitRecovery(
     recovered,
     answeredAfterMs,
     ...(Object.keys(silent).length === 0 ? {} : { silent }),
+    ...(declining.length === 0 ? {} : { declining }),
     ...(recovered || cluster.system.status === undefined ? {} : { states: await statesOf(cluster) }),
     ...(membersAfterMs === undefined ? {} : { membersAfterMs }),
   };
@@ -120,14 +126,9 @@ async function untilSucceeds(
   const completions: Completion[] = [];
   const succeeded = await pollUntil(clock, probePauseMs, deadline, async () => {
     completions[0] = await perform(node, workload.probe(node));
-    return isServed(completions[0]) ? completions[0] : null;
+    return completions[0].type === 'ok' ? completions[0] : null;
   });
   return succeeded ?? present(completions[0], 'at least one operation was performed');
-}
-
-/** Whether a working system answered. It may have declined the operation for a reason of its own, such as a seat that is already taken. */
-function isServed({ type, error }: Completion): boolean {
-  return type === 'ok' || (type === 'fail' && error?.code === 'declined');
 }
 
 function errorInWords({ error }: Completion): string {
@@ -146,7 +147,7 @@ export async function requireWorkingClients(
 ): Promise<void> {
   const nodes = servingNodes(cluster);
   const last = await Promise.all(nodes.map((node) => untilSucceeds(cluster, workload, perform, node, deadline)));
-  const place = last.findIndex((completion) => !isServed(completion));
+  const place = last.findIndex(({ type }) => type !== 'ok');
   if (place < 0) return;
   const reason = errorInWords(present(last[place], 'each node was asked'));
   const found = `${nodes[place]} completes no operation, even before the first fault. The last error: ${reason}`;

@@ -31,6 +31,8 @@ export const logDamage: DamageObserver = {
     const sector = sectorOf(Number(offset));
     return met.some((flip) => flip.path === path && sectorOf(flip.byte) === sector) && replayed(files, now) !== null;
   },
+
+  isDiskTimeout: (error) => error instanceof ChaosError && error.code === 'hanging-disk',
 };
 
 /**

@@ -66,6 +66,8 @@ export interface DamageObserver {
    * may have read. `now` lists the flips that are still present in its files.
    */
   explains(error: Error, met: readonly FlippedBit[], now: readonly FlippedBit[], files: StoredFiles): boolean;
+  /** Whether the error only says that a shutdown has stopped waiting for the disk. That is no bug while a fault slows the disk. */
+  isDiskTimeout?(error: Error): boolean;
 }
 
 export interface DirectoryObserver {

@@ -88,27 +88,26 @@ it('leaves out nodes that did not recover from the final reads', async () => {
   expect(asked).toEqual(['n1', 'n3']);
 });
 
-it('counts a node as recovered if it declines operations, but not if it refuses them for another reason', async () => {
+it.each([
+  ['declined', 'unknown', /^n1 declined every operation/],
+  ['refused', false, /^n1 did not .*Refused\(reason, 'declined'\)/],
+])('judges a node that answers each operation after the faults with %s as %s', async (code, valid, words) => {
   const clock = virtualClock();
-  const nodes = ['n1', 'n2'];
-  const cluster = { nodes, hosts: [nodes], clock, system: {}, lastWords: async () => '' } as unknown as Cluster;
+  const cluster = {
+    nodes: ['n1'],
+    hosts: [['n1']],
+    clock,
+    system: {},
+    lastWords: async () => '',
+  } as unknown as Cluster;
   const workload = { probe: () => ({ f: 'write', key: 'k1', value: 1 }) } as unknown as WorkloadRun;
-  const perform = async (node: string): Promise<Completion> => ({
-    type: 'fail',
-    error: { code: node === 'n1' ? 'declined' : 'refused', message: 'the seat is taken' },
-  });
+  const perform = async (): Promise<Completion> => ({ type: 'fail', error: { code, message: 'the seat is taken' } });
   const history: Operation[] = [];
-  const recovery = awaitRecovery(
-    cluster,
-    workload,
-    perform,
-    (each) => history.push({ ...each, index: history.length }),
-    {
-      timeoutMs: 1000,
-      deadline: { isOver: () => clock.nowNs() > 1e9 },
-      restoresMembership: false,
-    },
+  const request = { timeoutMs: 1000, deadline: { isOver: () => clock.nowNs() > 1e9 }, restoresMembership: false };
+  await clock.drive(
+    awaitRecovery(cluster, workload, perform, (each) => history.push({ ...each, index: history.length }), request),
   );
-  expect(await clock.drive(recovery)).toEqual(['n1']);
-  expect(checkRecovery(history).anomalies[0]?.sentence).toMatch(/^n2 did not .*Refused\(reason, 'declined'\)/);
+  const result = checkRecovery(history);
+  expect(result.valid).toBe(valid);
+  expect(result.anomalies[0]?.sentence ?? result.reason).toMatch(words);
 });

@@ -159,9 +159,10 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
     (operation, done) => {
       if (!process.alive || isStopped(operation)) return;
       const { durationNs, isSlowed, finish } = begin(operation);
+      const beginNs = clock.nowNs();
       const end = (): void => {
         if (!underWay.delete(finish)) return;
-        took(operation.kind, isSlowed, durationNs);
+        took(operation.kind, isSlowed, clock.nowNs() - beginNs);
         const outcome = finish();
         process.deliver(() => done(outcome));
       };

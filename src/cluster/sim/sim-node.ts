@@ -207,7 +207,8 @@ export class SimNode {
       this.#observers.refused(error);
     // An ordinary Node.js program may exit with any status after SIGTERM, so that is not a crash. For a node written for the simulator (with
     // `simulate`), an error is a crash even during shutdown, unless the node has given up waiting for a disk that a fault has slowed.
-    const mayFail = this.#program.system.program !== undefined || this.host.disk.isWaitingForSlowCall();
+    const gaveUp = this.damage?.isDiskTimeout?.(error) === true && this.host.disk.isWaitingForSlowCall();
+    const mayFail = this.#program.system.program !== undefined || gaveUp;
     const wasAsked = this.#whenEnded.length > 0 && mayFail;
     const explained = wasAsked || this.#diskExplains(error);
     this.end('exited with 1');

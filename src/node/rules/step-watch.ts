@@ -150,7 +150,7 @@ export class StepWatch {
       const refuses = effects.some(
         (effect) => effect.type === 'send' && effect.message.kind === 'vote' && !effect.message.granted,
       );
-      if (after.votedFor === from && before.votedFor !== from && !message.transfer)
+      if (after.votedFor === from && (before.votedFor !== from || after.term > before.term) && !message.transfer)
         this.#check(waitsOutLease(this.#node, after.term, event.nowMs - this.#promisedMs, after.config.leaseMs));
       if (refuses && restartsTimer()) breaksTimer(`refuses ${from} its vote, but restarts its election timer`);
     }
