@@ -1,6 +1,5 @@
 import { readFileSync } from 'node:fs';
 import type { Dependency } from '../system/definition.ts';
-import { isDurable } from './postgres/content.ts';
 import { inRealTime } from './real-time.ts';
 
 export interface PostgresOptions {
@@ -63,20 +62,23 @@ export function postgres(options: PostgresOptions = {}): Required<Pick<Dependenc
     server = false,
   } = options;
   const sql = [...files.map((file) => readFileSync(file, 'utf8')), more].join('\n');
+  const isDurable = ['fsync', 'synchronous_commit', 'full_page_writes'].every(
+    (name) => !/^(off|false|no|0)$/i.test(settings[name] ?? ''),
+  );
   return {
     port,
     image: { packages: ['postgresql'] },
     command: () => ['sh', '-c', startScript, 'postgres', user, database, ...wordsOf(settings)],
     files: () => ({ [startFile]: sql }),
     keep: /^$/,
-    survives: isDurable(settings) ? ['pause', 'kill', 'power'] : ['pause'],
+    survives: isDurable ? ['pause', 'kill', 'power'] : ['pause'],
     simulate: async (machine) => {
       const simulate = await inRealTime(machine, async () =>
         server
           ? (await import('./postgres/installed/simulate.ts')).simulateInstalledPostgres
           : (await import('./postgres/simulate.ts')).simulatePostgres,
       );
-      await simulate(machine, { port, database, user, sql, settings });
+      await simulate(machine, { port, database, user, sql, settings, isDurable });
     },
   };
 }

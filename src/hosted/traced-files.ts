@@ -1,26 +1,9 @@
 import type { FileCalls, FileSystem, OpenHow } from '../base/file-system.ts';
+import type { TracedFileCall } from './file-story.ts';
 import type { ProgramMachine } from './hosted-process.ts';
 
 /** The maximum length of a file's contents in a trace, in characters. */
 const longestText = 100;
-
-/** A trace entry for a system call on a node's disk. Times are in nanoseconds. */
-export interface TracedFileCall {
-  readonly time: number;
-  readonly what: 'file';
-  readonly node: string;
-  /** The name of the system call. `empty` is an `open` that discards the file's contents, and `write-sync` is a write that is durable at once. */
-  readonly call: keyof FileCalls | 'empty' | 'write-sync';
-  readonly path: string;
-  /** The new path of a `rename` or `link`. */
-  readonly to?: string;
-  /** The number of bytes that were read or written, or the new length of a truncated file. */
-  readonly bytes?: number;
-  /** The end of the data that was read or written, if it is text. */
-  readonly text?: string;
-  /** The error code of a failed call, or `interrupted` if the process ended during the call. */
-  readonly error?: string;
-}
 
 interface Call {
   readonly name: keyof FileCalls;

@@ -1,8 +1,7 @@
 import { isRecord } from '../base/value-checks.ts';
 import type { TracedEvent, TraceObserver, TraceStory } from '../system/observer.ts';
 import type { Focus, StoryStep } from '../system/story.ts';
-import { FileStory } from './file-story.ts';
-import type { TracedFileCall } from './traced-files.ts';
+import { FileStory, type TracedFileCall } from './file-story.ts';
 import type { TracedMessage } from './traffic.ts';
 
 /** Shows the messages that simulated programs exchanged before an anomaly, and what they did to their files. */

@@ -11,13 +11,8 @@ export interface FirstContent {
 export interface DescribedServer extends FirstContent {
   readonly port: number;
   readonly settings: Readonly<Record<string, string>>;
-}
-
-/** Whether a server with these settings keeps every commit through kills and power cuts. */
-export function isDurable(settings: DescribedServer['settings']): boolean {
-  return ['fsync', 'synchronous_commit', 'full_page_writes'].every(
-    (name) => !/^(off|false|no|0)$/i.test(settings[name] ?? ''),
-  );
+  /** Whether a server with these settings keeps every commit through kills and power cuts. */
+  readonly isDurable: boolean;
 }
 
 /** The time at which the initial contents are created, in microseconds since the Unix epoch. It is the day before simulated time starts. */

@@ -2,7 +2,7 @@ import { ChaosError, UsageError } from '../../../base/errors.ts';
 import type { SimulatedMachine } from '../../../system/definition.ts';
 import { inRealTime } from '../../real-time.ts';
 import { tracedSockets } from '../../traced-sockets.ts';
-import { type DescribedServer, isDurable } from '../content.ts';
+import type { DescribedServer } from '../content.ts';
 import { PostgresInstance } from './instance.ts';
 import { PostgresRelay } from './relay.ts';
 
@@ -13,7 +13,7 @@ import { PostgresRelay } from './relay.ts';
  */
 export async function simulateInstalledPostgres(
   machine: SimulatedMachine,
-  { port, settings, ...content }: DescribedServer,
+  { port, settings, isDurable, ...content }: DescribedServer,
 ): Promise<void> {
   const random = machine.random.fork(`postgres on ${machine.node}, start ${machine.start}`);
   const instance = await inRealTime(machine, async () => {
@@ -31,7 +31,7 @@ export async function simulateInstalledPostgres(
     machine.notTried(
       `${machine.node} never lost commits that were not yet durable, because an installed server keeps them through a crash`,
     );
-  if (!isDurable(settings)) mayLoseCommits();
+  if (!isDurable) mayLoseCommits();
   const failed = (error: Error): void => machine.exit(notSimulated(error));
   new PostgresRelay({
     instance,
