@@ -64,6 +64,19 @@ export function simDirectories(
     );
     return isSound && observer.isKnown(name, new Map(all.map((node) => [node.name, node.host.disk])));
   };
+  /**
+   * Whether the node needs another one for a majority. An old copy of the only voter is a cluster by itself, which nobody can refuse. It would
+   * acknowledge writes, and the healing would then destroy them.
+   */
+  const needsOthers = async (name: string): Promise<boolean> => {
+    const node = new TestedNode(
+      name,
+      accessTo(cluster, client, (each) => each),
+      requestMs,
+    );
+    const status = await cluster.system.status?.(node, cluster.plan).catch(() => null);
+    return status?.members?.some(({ id, standing }) => id !== name && standing !== 'learner') === true;
+  };
   const giveBack = async (node: SimNode): Promise<void> => {
     await cluster.kill(node.name);
     if (node.trueContent !== null) node.host.disk.exchange(node.trueContent);
@@ -181,9 +194,13 @@ export function simDirectories(
       if (active.size > 0 || !isKnown()) return unknown;
       let content: DirectoryContent = new Map();
       if (by === 'old-copy') {
+        const alone = { isDone: false, sentence: `${name} keeps its data, because it may be the only voter` };
+        if (!(await needsOthers(name))) return alone;
         await cluster.kill(name);
         content = node.host.disk.copy();
         await cluster.restart(name);
+        // The members may have changed just before the kill.
+        if (!(await needsOthers(name))) return alone;
         const found = await pollUntil(clock, pollMs, deadlineAfter(clock, acquaintanceMs), async () => isKnown());
         if (found === null) return unknown;
         await sleep(clock, workMs);
