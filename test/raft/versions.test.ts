@@ -196,6 +196,30 @@ describe('the version of a connection', () => {
     expect(numbersOf(b)).toEqual(range(1, 50));
   });
 
+  it('stays the newest if a greeting was cut off, as by a proxy whose node is still down', async () => {
+    const world = memoryWorld(1, { network: { splitOneIn: 0 } });
+    const { network } = world.host('b').start();
+    const pong = encodeFrame({ kind: 'pong', directoryId: 1, ofOthers: new Map() });
+    const versions: number[] = [];
+    const accept = (connection: Connection) => {
+      const reader = new FrameReader(maxFrameBytes);
+      const received = (piece: Uint8Array): void => {
+        reader.push(piece);
+        for (let frame = reader.next(); frame !== null; frame = reader.next()) {
+          if (frame.kind === 'hello') versions.push(frame.version);
+          if (versions.length === 1) connection.close();
+          else connection.write(pong);
+        }
+      };
+      connection.observe({ opened: () => {}, received, closed: () => {} });
+    };
+    network.listen({ host: 'b', port }, accept, () => {});
+    start(world, 'a', ['b']);
+    await pass(world, 2000);
+    expect(versions.slice(0, 3)).toEqual([newestVersion, oldestVersion, newestVersion]);
+    expect(versions.lastIndexOf(oldestVersion)).toBe(1);
+  });
+
   it('is too old for a connection if neither program understands that of the other', async () => {
     const world = memoryWorld(1);
     const { network } = world.host('b').start();

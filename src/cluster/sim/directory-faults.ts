@@ -199,11 +199,11 @@ export function simDirectories(
         await cluster.kill(name);
         content = node.host.disk.copy();
         await cluster.restart(name);
-        // The members may have changed just before the kill.
-        if (!(await needsOthers(name))) return alone;
         const found = await pollUntil(clock, pollMs, deadlineAfter(clock, acquaintanceMs), async () => isKnown());
         if (found === null) return unknown;
         await sleep(clock, workMs);
+        // The members may have changed just before the kill.
+        if (!(await needsOthers(name))) return alone;
         if (active.size > 0 || !isKnown()) return unknown;
       }
       active.set(fault, () => giveBack(node));

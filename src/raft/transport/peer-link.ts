@@ -54,11 +54,13 @@ export class PeerLink {
   #turn = 0;
   #connection: Connection | null = null;
   #version = newestVersion;
-  /**
-   * Whether the greeting is still unanswered. A version 1 peer rejects a newer greeting by closing the connection without a reply. So if the
-   * connection closes in this state, the next attempt uses the other protocol version.
-   */
+  /** Whether the greeting is unanswered, or was rejected as too new. A version 1 peer rejects a newer greeting by closing the connection without a reply. */
   #isUnanswered = false;
+  /**
+   * Whether the peer has just answered a greeting in the old version. A peer that is killed, or a proxy in front of one that is down, also closes
+   * without a reply. So the old version is used only if the peer rejects the new one again after it has been shown to work.
+   */
+  #hasAnsweredOld = false;
   #phase: 'waiting' | 'connecting' | 'greeting' | 'open' | 'stopped' = 'waiting';
   /** Frames queued until the end of this event loop turn, or until the connection is open. */
   #waiting: Uint8Array[] = [];
@@ -243,8 +245,11 @@ export class PeerLink {
    * connection, and the next greeting uses the peer's version.
    */
   #onUnderstood(newest: number): void {
-    if (newest >= oldestVersion) this.#speak(Math.min(newest, newestVersion));
-    else {
+    if (newest >= newestVersion) return;
+    if (newest >= oldestVersion) {
+      this.#isUnanswered = true;
+      this.#hasAnsweredOld = true;
+    } else {
       const remedy = `upgrade it first to one that understands version ${oldestVersion}`;
       this.#onRefusal(`does not speak to ${this.#where()}, whose program is too old: ${remedy}`, 'refused');
     }
@@ -262,6 +267,14 @@ export class PeerLink {
     const refusal = this.#ports.answered(directories);
     if (refusal !== null) {
       this.#onRefusal(`does not speak to ${refusal.who}`, refusal.code);
+      connection.close();
+      return;
+    }
+    if (this.#phase === 'greeting' && this.#version < newestVersion && !this.#hasAnsweredOld) {
+      this.#hasAnsweredOld = true;
+      this.#speak(newestVersion);
+      this.#cancelTimers();
+      this.#connect();
       connection.close();
       return;
     }
@@ -320,7 +333,10 @@ export class PeerLink {
   #onClosed(error: ChaosError | null): void {
     if (error?.code === 'untrusted')
       this.#onRefusal(`does not connect to ${this.#where()}: ${error.message}`, 'untrusted');
-    if (this.#isUnanswered) this.#speak(this.#version === newestVersion ? oldestVersion : newestVersion);
+    // Every other end leads back to the newest version, because the peer may have been upgraded meanwhile.
+    const isRejected = this.#isUnanswered && error === null && this.#version === newestVersion;
+    if (!isRejected) this.#hasAnsweredOld = false;
+    this.#speak(isRejected ? oldestVersion : newestVersion);
     this.#outage.failed(this.#place(), reasonOf(this.#phase !== 'connecting', this.#silentMs, error));
     const unheard = this.#phase !== 'open' || this.#refused;
     if (unheard) this.#turn = (this.#turn + 1) % this.#addresses.length;
