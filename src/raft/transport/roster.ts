@@ -66,6 +66,7 @@ export class Roster {
   /**
    * Whether this node's address differs from the one recorded for it in the log. If so, the addresses in the `peers` setting replace those in the
    * log. The node has either been moved or been started from a copy, and a copy must not connect to the original cluster at the old addresses.
+   * A node that is no member has no recorded address, so it must assume that it is a copy.
    */
   #hasMoved = false;
   /** The latest introduction from each accepted node, oldest first. */
@@ -80,7 +81,7 @@ export class Roster {
   setPeers(members: readonly Peer[], configurationIndex: number | null): void {
     const { from: ownId, address: ownAddress } = this.#self;
     const addresses = new Map(members.map(({ id, address }) => [id, address]));
-    this.#hasMoved = (addresses.get(ownId) ?? ownAddress) !== ownAddress;
+    this.#hasMoved = addresses.get(ownId) !== ownAddress;
     addresses.delete(ownId);
     this.#peers = addresses;
     this.#configurationIndex = configurationIndex;
