@@ -290,11 +290,11 @@ export function fileOperations(folder: () => string, random: Random) {
       try {
         if ((yield* ask(place, 'status', writing)).inode === inode) return;
         yield* ask(place, 'truncate', writing, 0);
+        yield* ask(place, 'setStatus', writing, { mode });
         for (let got = pieceBytes; got === pieceBytes; ) {
           const piece = yield* ask(place, 'read', reading, null, pieceBytes);
           got = yield* ask(place, 'write', writing, null, piece);
         }
-        yield* ask(place, 'setStatus', writing, { mode });
       } catch (error) {
         yield* ask(place, 'remove', target);
         throw error;

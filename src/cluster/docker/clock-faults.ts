@@ -1,7 +1,12 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClockChange } from '../../base/conditions.ts';
+import { ChaosError } from '../../base/errors.ts';
 import type { ClockFaults } from '../cluster.ts';
 import { type ClockShifts, type NodeTime, trueClocks } from './agent/protocol.ts';
 import type { Pod } from './make-pods.ts';
+
+/** The number of attempts to stop a node at a moment at which none of its threads is reading the clock. */
+const mostAttempts = 30;
 
 /**
  * Skews node clocks through their agents. The controller remembers each node's current skew, because an agent may lose it: an agent attached to an
@@ -18,7 +23,16 @@ export class AgentClockFaults implements ClockFaults {
   async set(node: string, change: ClockChange): Promise<void> {
     const { link, process } = this.#podOf(node);
     const since = this.#shifts.get(node) ?? trueClocks;
-    this.#shifts.set(node, await process.whileHalted(() => link.request('clocks', { since, change })));
+    for (let attempt = 1; ; attempt++) {
+      try {
+        this.#shifts.set(node, await process.whileHalted(() => link.request('clocks', { since, change })));
+        return;
+      } catch (error) {
+        if (!(error instanceof ChaosError && error.code === 'clock-in-use') || attempt === mostAttempts) throw error;
+        // The node must run for a moment, so that its thread leaves the clock function.
+        await sleep(10 * attempt);
+      }
+    }
   }
 
   read(node: string): Promise<NodeTime | null> {

@@ -42,21 +42,19 @@ export function nodeClocks(processes: NodeProcesses): NodeClocks {
   let witness: Witness | null = null;
 
   /**
-   * Stops these processes, writes the clock shifts into their memory, and resumes them. Retries if a thread was stopped in the middle of a clock
-   * function, because that call would see a mix of old and new state.
+   * Stops these processes, writes the clock shifts into their memory, and resumes them. Throws `clock-in-use` if a thread was stopped in the middle
+   * of a clock function, because that call would see a mix of old and new state. The agent cannot wait for it, because the engine may have frozen it.
    */
   const install = async (pids: readonly number[], next: () => ClockShifts): Promise<void> => {
     vdso ??= readVdso();
     const functions = vdso;
-    for (let isDone = false; !isDone; ) {
-      isDone = await processes.whileHalted(pids, () => {
-        const mapped = pids.flatMap((pid) => mappingOf(pid) ?? []);
-        if (mapped.some((mapping) => isInside(functions, mapping))) return false;
-        shifts = next();
-        for (const mapping of mapped) put(functions, mapping, shifts);
-        return true;
-      });
-    }
+    await processes.whileHalted(pids, () => {
+      const mapped = pids.flatMap((pid) => mappingOf(pid) ?? []);
+      if (mapped.some((mapping) => isInside(functions, mapping)))
+        throw new ChaosError('clock-in-use', 'a thread was stopped in the middle of a clock function');
+      shifts = next();
+      for (const mapping of mapped) put(functions, mapping, shifts);
+    });
   };
 
   const look = async (): Promise<void> => {
@@ -71,7 +69,7 @@ export function nodeClocks(processes: NodeProcesses): NodeClocks {
   const keepLooking = async (): Promise<void> => {
     for (;;) {
       await sleep(lookMs);
-      // A process may exit while its clocks are being patched.
+      // A process may exit while its clocks are being patched, or be using them. The next scan tries again.
       await inOrder(look).catch(() => undefined);
     }
   };

@@ -161,7 +161,7 @@ function frozenIn(proc: string, { pid, state }: NodeProcess): string | null {
 
 const inFreezer = /^(__refrigerator|do_signal_stop|do_freezer_trap|get_signal)\b/;
 const inInterruptibleSleep =
-  /^(futex_|hrtimer_nanosleep|do_nanosleep|ep_poll|do_epoll_wait|do_poll|do_select|do_sigtimedwait)/;
+  /^((__)?futex_|hrtimer_nanosleep|do_nanosleep|ep_poll|do_epoll_wait|do_poll|do_select|do_sigtimedwait)/;
 
 /** Returns the kernel function that a process is blocked in, or null if the kernel does not expose it. */
 function readWaitChannel(proc: string, pid: number): string | null {
