@@ -19,6 +19,7 @@ export type {
   Administration,
   ClusterPlan,
   Dependency,
+  ImageAdditions,
   ImageSource,
   NodeStatus,
   OpenClient,
@@ -62,5 +63,6 @@ export type {
   Workload,
   WorkloadChecker,
   WorkloadContext,
+  WorkloadOptions,
   WorkloadRun,
 } from './workload/workload.ts';

@@ -16,6 +16,8 @@ import { ownSystem } from '../controller/own-system.ts';
 import { loadNemeses, loadSystem, loadWorkload } from '../controller/user-module.ts';
 import { isModule } from '../nemesis/spec.ts';
 import { applications, limitsOption, mostPaddingBytes } from '../node/options.ts';
+import type { WorkloadOptions } from '../workload/workload.ts';
+import { requireWorkloadOptions, workloadNamed } from '../workload/workloads.ts';
 import { badOption, integerOption, numberOption, readOptions, repeated, splitList } from './option-values.ts';
 
 export function addRunOptions(command: Command): Command {
@@ -26,7 +28,7 @@ export function addRunOptions(command: Command): Command {
     .option('--nodes <count>', 'how many nodes (default: 5)')
     .option(
       '--workload <name>',
-      'the workload of the clients, or the module of one (default: broadcast, or the one that shows the bug)',
+      'the workload of the clients, or the module of one, with options after colons (default: broadcast, or the one that shows the bug)',
     )
     .option(
       '--nemesis <list>',
@@ -82,7 +84,7 @@ export function addRunOptions(command: Command): Command {
  */
 export async function runOptionsOf(
   given: RunArguments,
-  modules: Pick<GivenOptions, 'system' | 'workload' | 'workloadModule'>,
+  modules: Pick<GivenOptions, 'system'> & AskedWorkload,
   complete: (options: GivenOptions) => unknown,
   say: (line: string) => void,
 ): Promise<GivenOptions> {
@@ -136,7 +138,7 @@ export type RunArguments = {
 export function givenOptions(
   given: RunArguments,
   backend: RunOptions['backend'],
-  modules: Pick<GivenOptions, 'system' | 'workload' | 'workloadModule'>,
+  modules: Pick<GivenOptions, 'system'> & AskedWorkload,
 ): GivenOptions {
   return {
     backend,
@@ -189,12 +191,19 @@ function nameAndValue(text: string): readonly [name: string, value: string] {
   throw badOption('--option', text, 'NAME=VALUE');
 }
 
-/** Resolves `--workload`, loading the module if the value is a path. */
-export async function askedWorkload(
-  asked: string | undefined,
-): Promise<Pick<GivenOptions, 'workload' | 'workloadModule'>> {
+type AskedWorkload = Pick<GivenOptions, 'workload' | 'workloadModule' | 'workloadOptions'>;
+
+/** Resolves `--workload`, such as `append:keys=6`, loading the module if the name is a path. Throws a UsageError for an invalid option. */
+export async function askedWorkload(asked: string | undefined): Promise<AskedWorkload> {
   if (asked === undefined) return {};
-  return /[./\\]/.test(asked) ? { workload: await loadWorkload(asked), workloadModule: asked } : { workload: asked };
+  // A colon before a slash belongs to a drive letter.
+  const [name = '', ...pairs] = asked.split(/:(?![/\\])/);
+  const named = /[./\\]/.test(name) ? { workload: await loadWorkload(name), workloadModule: name } : { workload: name };
+  if (pairs.length === 0) return named;
+  const entries = pairs.map((pair) => pair.split('=')).map(([option, value]) => [option, Number(value)]);
+  const workloadOptions: WorkloadOptions = Object.fromEntries(entries);
+  requireWorkloadOptions(workloadNamed(named.workload), workloadOptions);
+  return { ...named, workloadOptions };
 }
 
 /** The given seed, or a random one. */

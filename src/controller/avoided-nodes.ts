@@ -29,8 +29,8 @@ export class AvoidedNodes {
    * Records an operation's outcome. If the node did not respond, it is avoided for a backoff period measured from the start of the operation. The
    * period doubles with each consecutive failure.
    */
-  ended(node: string, startNs: number, completion: Completion): void {
-    if (isAnswered(completion)) {
+  ended(node: string, startNs: number, hasResponded: boolean): void {
+    if (hasResponded) {
       this.#avoided.delete(node);
       return;
     }
@@ -41,8 +41,10 @@ export class AvoidedNodes {
 
 /**
  * Whether the node responded, even if only to reject the operation. Codes such as ECONNREFUSED come from the driver and mean that there was no
- * response.
+ * response. Some drivers say so only in their message.
  */
-function isAnswered({ type, error }: Completion): boolean {
-  return type === 'ok' || (type === 'fail' && !/^(connection-refused|E[A-Z]+)$/.test(error?.code ?? ''));
+export function isAnswered({ type, error }: Completion): boolean {
+  if (type !== 'fail') return type === 'ok';
+  const { code = '', message = '' } = error ?? {};
+  return !/^(connection-refused|E[A-Z]+)$/.test(code) && !/ECONNREFUSED|connection refused/i.test(message);
 }

@@ -4,7 +4,7 @@ import type { Random, SeekableRandom } from '../base/random.ts';
 import type { NewOperation } from '../history/operation.ts';
 import type { Client, Completion, Invocation } from '../system/tested-node.ts';
 import type { IdleClient, WorkloadRun } from '../workload/workload.ts';
-import { AvoidedNodes } from './avoided-nodes.ts';
+import { AvoidedNodes, isAnswered } from './avoided-nodes.ts';
 import type { ScriptedOperation } from './script.ts';
 
 export type RecordOperation = (operation: NewOperation) => void;
@@ -245,9 +245,10 @@ export class Clients {
     const { process } = worker;
     const startNs = this.#ports.clock.nowNs();
     this.#ports.record({ type: 'invoke', process, ...invocation, node });
-    this.#clientOf(worker, node).invoke(invocation, (completion) => {
+    const client = this.#clientOf(worker, node);
+    client.invoke(invocation, (completion) => {
       this.#ports.workload.completed?.(invocation, completion, worker.number);
-      this.#avoided.ended(node, startNs, completion);
+      this.#avoided.ended(node, startNs, client.isShutOut !== true && isAnswered(completion));
       const key = invocation.key === undefined ? {} : { key: invocation.key };
       const value = completion.value === undefined ? { value: invocation.value } : {};
       this.#ports.record({ process, f: invocation.f, ...key, ...value, ...completion, node });

@@ -24,7 +24,8 @@ import {
   type SystemDefinition,
   survives,
 } from '../system/definition.ts';
-import { firstWorkloadOf, workloadNamed, workloadsOf } from '../workload/workloads.ts';
+import type { WorkloadOptions } from '../workload/workload.ts';
+import { firstWorkloadOf, requireWorkloadOptions, workloadNamed, workloadsOf } from '../workload/workloads.ts';
 import { ownBug, ownSystem } from './own-system.ts';
 import type { Script } from './script.ts';
 
@@ -39,6 +40,8 @@ export interface RunOptions extends NodeOptions {
   readonly workload: string;
   /** The path to the user's workload module, as given on the command line. Null for built-in workloads. */
   readonly workloadModule: string | null;
+  /** The workload's options that were set. Absent if all have their defaults. */
+  readonly workloadOptions?: WorkloadOptions;
   /** The nemeses in command-line syntax, such as `partition:shape=halves:every=10`. */
   readonly nemeses: readonly string[];
   readonly timeLimitMs: number;
@@ -161,6 +164,7 @@ export function completeOptions(given: GivenOptions, seed: number): RunOptions {
     nodes,
     workload,
     workloadModule: given.workloadModule ?? null,
+    ...(given.workloadOptions === undefined ? {} : { workloadOptions: given.workloadOptions }),
     nemeses:
       given.nemeses ??
       bug?.nemeses ??
@@ -354,7 +358,7 @@ function worldOf(
 /** Throws a UsageError if options conflict. */
 export function assertSound(options: RunOptions): void {
   const { workload, workloadModule, nemeses, seed, concurrency } = options;
-  if (workloadModule === null) workloadNamed(workload);
+  if (workloadModule === null) requireWorkloadOptions(workloadNamed(workload), options.workloadOptions ?? {});
   const nodes = machinesOf(options);
   const hosts = hostsOf(nodes, options.engines);
   // Create each nemesis and discard it, because creation throws if its schedule is invalid. Scripted runs skip this check, because their fault times

@@ -56,6 +56,7 @@ const runOptions: FieldChecks = {
   nodes: isListOf(isText),
   workload: isText,
   workloadModule: isNullOr(isText),
+  workloadOptions: isOptional(isRecordOf(isPositive)),
   nemeses: isListOf(isText),
   timeLimitMs: isPositive,
   rate: isPositive,

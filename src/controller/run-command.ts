@@ -11,7 +11,7 @@ export function commandOf(options: RunOptions): string {
     `--nodes ${options.nodes.length}`,
     `--system ${foreign === null ? options.system : shellWord(foreign.module)}`,
     ...Object.entries(foreign?.options ?? {}).map(([name, value]) => `--option ${shellWord(`${name}=${value}`)}`),
-    `--workload ${shellWord(options.workloadModule ?? options.workload)}`,
+    `--workload ${shellWord(withOptions(options.workloadModule ?? options.workload, options))}`,
     `--nemesis ${options.nemeses.length === 0 ? 'none' : shellWord(options.nemeses.join(','))}`,
     `--time-limit ${options.timeLimitMs / 1000}`,
     `--rate ${options.rate}`,
@@ -31,4 +31,9 @@ export function commandOf(options: RunOptions): string {
   words.push(`--seed ${options.seed}`);
   if (options.bug !== null) words.push(`--bug ${options.bug}`);
   return words.join(' ');
+}
+
+/** Appends the workload's options to its name or path, as in `append:keys=6:writes=4`. */
+export function withOptions(workload: string, { workloadOptions = {} }: RunOptions): string {
+  return [workload, ...Object.entries(workloadOptions).map(([name, value]) => `${name}=${value}`)].join(':');
 }

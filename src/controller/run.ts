@@ -89,7 +89,8 @@ export async function executeRun(given: RunContext): Promise<void> {
   failed.catch(() => {});
   const keyPrefix =
     cluster.backend === 'docker' && isProject(cluster.system.image) ? `${cluster.plan.id.slice(0, 8)}-` : '';
-  const load = guardedRun(workload, { keyPrefix, nodes, clock, random: workloadRandom }, fail);
+  const ofWorkload = { ...workload.options, ...options.workloadOptions };
+  const load = guardedRun(workload, { keyPrefix, nodes, clock, random: workloadRandom, options: ofWorkload }, fail);
   const open = (node: string) => openClient(cluster, workload, node, options.opTimeoutMs, () => machine.lostMs);
   const clients = new Clients(
     {

@@ -4,7 +4,7 @@ import { UsageError } from '../base/errors.ts';
 import { defineNemesis, type NemesisDefinition } from '../nemesis/define-nemesis.ts';
 import { addNemesis } from '../nemesis/spec.ts';
 import { nemesesOf } from '../nemesis/written-schedule.ts';
-import { defineSystem } from '../system/define-system.ts';
+import { defineSystem, requireImage } from '../system/define-system.ts';
 import { canBeSimulated, type Dependency, dependenciesOf, type SystemDefinition } from '../system/definition.ts';
 import { defineWorkload } from '../workload/define-workload.ts';
 import type { Workload } from '../workload/workload.ts';
@@ -113,12 +113,14 @@ export async function loadModules({ system, workload, nemeses }: UserModules): P
 
 function withFullPaths<Image extends NonNullable<SystemDefinition['image']>>(image: Image, folder: string): Image;
 function withFullPaths(image: NonNullable<SystemDefinition['image']>, folder: string): typeof image {
-  if (typeof image === 'function') return (options) => withFullPaths(image(options), folder);
-  if (typeof image === 'string' || !('dockerfile' in image)) return image;
+  if (typeof image === 'function') return (options) => withFullPaths(requireImage(image(options)), folder);
+  if (typeof image === 'string') return image;
+  const resolved = (sources: Readonly<Record<string, string>>) =>
+    Object.fromEntries(Object.entries(sources).map(([place, source]) => [place, resolve(folder, source)]));
+  if (!('dockerfile' in image)) return 'files' in image ? { ...image, files: resolved(image.files ?? {}) } : image;
   const { dockerfile, context } = image;
   const inFull = { ...image, dockerfile: resolve(folder, dockerfile) };
   if (context === undefined) return inFull;
   if (typeof context === 'string') return { ...inFull, context: resolve(folder, context) };
-  const places = Object.entries(context).map(([place, source]) => [place, resolve(folder, source)]);
-  return { ...inFull, context: Object.fromEntries(places) };
+  return { ...inFull, context: resolved(context) };
 }

@@ -1,5 +1,6 @@
 import { formatCount, formatDuration, shortened } from '../base/figures.ts';
 import { type Results, unjudged, type Validity } from '../checker/verdict.ts';
+import { withOptions } from '../controller/run-command.ts';
 import type { TestRecord } from '../controller/run-folder.ts';
 import { commandToCopy } from './command.ts';
 import { formatMoment, verdictWord } from './format.ts';
@@ -38,7 +39,7 @@ ${notJudged(results)}
 ${fact('System', systemInWords(test))}
 ${ownOptions !== '' && fact('System options', ownOptions)}
 ${promise !== null && fact('Expected promise', promise)}
-${fact('Workload', options.workload)}
+${fact('Workload', withOptions(options.workload, options))}
 ${fact('Nodes', `${options.nodes.length}: ${options.nodes.join(' ')}`)}
 ${fact('Backend', options.backend)}
 ${fact('Nemeses', options.nemeses.length === 0 ? 'none' : options.nemeses.join(', '))}

@@ -1,6 +1,6 @@
 import { nearestTo, UsageError } from '../base/errors.ts';
 import { type Fields, foundText, isRecord, isTexts } from '../base/value-checks.ts';
-import type { Dependency, Readiness, SystemDefinition } from './definition.ts';
+import type { Dependency, ImageSource, Readiness, SystemDefinition } from './definition.ts';
 
 /** Validates and returns the definition of a system under test. Throws a UsageError that lists every problem in the definition. */
 export function defineSystem<const Options extends string = never>(
@@ -36,6 +36,17 @@ export const aName: Shape = [
   (value) => typeof value === 'string' && /^[a-z\d][a-z\d-]*$/i.test(value) && value.length <= 50,
 ];
 
+const images =
+  "the name of an image, or { packages }, { conda }, { files: { '/path/in/image': './source' } }, { dockerfile }, { compose, services } or { container }";
+
+/** Returns what a system's `image` function has returned. Throws a UsageError if that is not an image. */
+export function requireImage(image: ImageSource): ImageSource {
+  if (isImage(image)) return image;
+  throw new UsageError('bad-system', `the function \`image\` of a system returned ${foundText(image)}`, {
+    remedy: `Return ${images}.`,
+  });
+}
+
 const fields: Readonly<Record<keyof SystemDefinition, Shape>> = {
   name: aName,
   options: [
@@ -43,10 +54,7 @@ const fields: Readonly<Record<keyof SystemDefinition, Shape>> = {
     (value) => isRecord(value) && Object.values(value).every((option) => isRecord(option) && isOption(option)),
   ],
   program: ['the path of a file in JavaScript or TypeScript', text[1]],
-  image: [
-    'the name of an image, or { packages }, { conda }, { dockerfile }, { compose, services } or { container }',
-    (value) => aFunction[1](value) || isImage(value),
-  ],
+  image: [images, (value) => aFunction[1](value) || isImage(value)],
   command: aFunction,
   environment: aFunction,
   files: aFunction,
@@ -151,7 +159,11 @@ function isImage(value: unknown): boolean {
     const { compose, services } = value;
     return text[1](compose) && isTexts(services) && services.length > 0 && new Set(services).size === services.length;
   }
+  const { files } = value;
+  const isCopy = ([place, source]: [string, unknown]): boolean => place.startsWith('/') && text[1](source);
+  if (files !== undefined && !(isRecord(files) && Object.entries(files).every(isCopy))) return false;
   return (
+    files !== undefined ||
     [value['packages'], value['conda']].some(isTexts) ||
     text[1](value['dockerfile']) ||
     aFunction[1](value['container'])

@@ -139,13 +139,15 @@ export interface SystemOption {
 export type ImageSource =
   /** The name of a container image. The container engine pulls the image from a registry if it is not available locally. */
   | string
-  /** An image built from Debian packages. `run` lists additional shell commands. */
-  | { readonly packages: readonly string[]; readonly run?: readonly string[] }
+  /** An image built from Debian packages. */
+  | ({ readonly packages: readonly string[] } & ImageAdditions)
   /**
    * An image with conda-forge packages, such as `mongodb=4.2.6`, installed in /opt/conda. Old versions of many databases are available on
-   * conda-forge. `run` lists additional shell commands. Requires `micromamba` on this machine.
+   * conda-forge. Requires `micromamba` on this machine.
    */
-  | { readonly conda: readonly string[]; readonly run?: readonly string[] }
+  | ({ readonly conda: readonly string[] } & ImageAdditions)
+  /** A Debian image with programs of your own. */
+  | (Required<Pick<ImageAdditions, 'files'>> & ImageAdditions)
   /**
    * An image built from a Dockerfile. Paths are relative to the system's module.
    *
@@ -166,6 +168,17 @@ export type ImageSource =
   | { readonly compose: string; readonly services: readonly string[] }
   /** A container from `testcontainers` or one of its modules. The harness uses the container's image, command, environment and files. */
   | { readonly container: (node: PlannedNode, cluster: ClusterPlan) => GenericContainer };
+
+/** What is added to an image after its packages are installed. */
+export interface ImageAdditions {
+  /**
+   * Local files and folders to copy, keyed by absolute path in the image, such as `{ '/usr/local/bin/server': './build/server' }`. Local paths are
+   * relative to the system's module. Executable bits are kept, and so are symbolic links inside folders.
+   */
+  readonly files?: Readonly<Record<string, string>>;
+  /** Shell commands to run after the files are copied. */
+  readonly run?: readonly string[];
+}
 
 export type ComposeProject = Extract<ImageSource, { readonly compose: string }>;
 

@@ -3,7 +3,7 @@ import { checkCounter } from '../checker/invariants/counter.ts';
 import type { CounterClient } from '../system/typed-clients.ts';
 import { readAt } from './final-reads.ts';
 import { mix } from './generators.ts';
-import { type ObjectRun, perKey } from './per-key.ts';
+import { keyOptionsOf, type ObjectRun, perKey } from './per-key.ts';
 import { kinds, resultOf } from './results.ts';
 import type { Workload } from './workload.ts';
 
@@ -11,7 +11,8 @@ export const counter: Workload<CounterClient> = {
   name: 'counter',
   summary: 'adds to counters and reads them; judged by whether each read lies within what may have been added',
   // Each key gets only a few operations, because an addition with an unknown outcome makes all later reads of that key less conclusive.
-  start: (context) => perKey(context, { atATime: 4, operations: 100 }, oneCounter),
+  options: { keys: 4, operations: 100 },
+  start: (context) => perKey(context, keyOptionsOf(context), oneCounter),
   operations: {
     add: async (client, amount: number, { key }) => void (await client.add(key, amount)),
     read: async (client, _value, { key }) => resultOf('read', await client.read(key), kinds.number),

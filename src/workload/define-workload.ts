@@ -16,6 +16,10 @@ const fields: Readonly<Record<keyof Workload, Shape>> = {
   name: aName,
   summary: text,
   client: text,
+  options: [
+    'whole numbers from 1 by name',
+    (value) => isRecord(value) && Object.values(value).every((each) => Number.isInteger(each) && Number(each) > 0),
+  ],
   start: aFunction,
   operations: functions,
   promises: texts,

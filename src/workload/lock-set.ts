@@ -4,7 +4,7 @@ import type { CheckerResult } from '../checker/verdict.ts';
 import { counted, Findings } from '../checker/verdict.ts';
 import type { Operation } from '../history/operation.ts';
 import type { LockClient } from '../system/typed-clients.ts';
-import { holdMs, LockRun, lock, withoutGone } from './lock.ts';
+import { holdMs, LockRun, lock, lockOptions, withoutGone } from './lock.ts';
 import type { Workload } from './workload.ts';
 
 /**
@@ -19,6 +19,7 @@ export const lockSet: Workload<LockClient> = {
   summary:
     'changes sets under locks that are at times held for longer than a lease; judged by whether a change is lost',
   client: 'lock',
+  options: lockOptions,
   start: (context) => new LockRun(context, holdMsOf),
   operations: lock.operations,
   checkers: { ...lock.checkers, 'lost-updates': (history) => checkLostUpdates(withoutGone(history)) },

@@ -2,16 +2,19 @@ import { checkLinearizability, modelNamed } from '../checker/linearizability/che
 import type { Operation } from '../history/operation.ts';
 import { type Completion, type Invocation, programEnded, Refused } from '../system/tested-node.ts';
 import type { LockClient } from '../system/typed-clients.ts';
-import { type ObjectRun, perKey } from './per-key.ts';
+import { keyOptionsOf, type ObjectRun, perKey } from './per-key.ts';
 import { kinds, resultOf } from './results.ts';
 import type { IdleClient, OperationGenerator, Workload, WorkloadContext, WorkloadRun } from './workload.ts';
 
 /** The minimum time a lock is held, in milliseconds. It is long enough for a faulty service to grant the lock to a second client. */
 export const holdMs = 200;
 
+export const lockOptions = { keys: 4, operations: 200 };
+
 export const lock: Workload<LockClient> = {
   name: 'lock',
   summary: 'acquires and releases locks; judged by whether one client at a time holds each',
+  options: lockOptions,
   start: (context) => new LockRun(context, () => holdMs),
   operations: {
     acquire: async (client, owner: string, { key }) => {
@@ -82,7 +85,7 @@ export class LockRun implements WorkloadRun {
   constructor(context: WorkloadContext, holdMsOf: (acquired: number) => number) {
     this.#context = context;
     this.#holdMsOf = holdMsOf;
-    this.#locks = perKey(context, { atATime: 4, operations: 200 }, (key) => this.#oneLock(key));
+    this.#locks = perKey(context, keyOptionsOf(context), (key) => this.#oneLock(key));
   }
 
   next(client: IdleClient): ReturnType<OperationGenerator> {

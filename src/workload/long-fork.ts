@@ -3,7 +3,7 @@ import { checkLongFork } from '../checker/invariants/long-fork.ts';
 import type { RegisterOperation, TransactionClient } from '../system/typed-clients.ts';
 import { readAt } from './final-reads.ts';
 import { limit, mix } from './generators.ts';
-import { type ObjectRun, perKey } from './per-key.ts';
+import { keyOptionsOf, type ObjectRun, perKey } from './per-key.ts';
 import { transactionResult } from './results.ts';
 import type { Workload } from './workload.ts';
 
@@ -11,7 +11,8 @@ export const longFork: Workload<TransactionClient> = {
   name: 'long-fork',
   summary: 'writes registers once and reads them in groups; judged by whether all reads see the writes in one order',
   client: 'rw-register',
-  start: (context) => perKey(context, { atATime: 3, operations: 20 }, oneGroup),
+  options: { keys: 3, operations: 20 },
+  start: (context) => perKey(context, keyOptionsOf(context), oneGroup),
   operations: { write: transact, read: transact },
   checkers: { 'long-fork': independently(checkLongFork) },
 };

@@ -60,6 +60,11 @@ export function perKey(
   };
 }
 
+/** Reads the options `keys` and `operations`, which the built-in workloads on independent keys have. */
+export function keyOptionsOf({ options: { keys, operations } }: WorkloadContext): KeyOptions {
+  return { atATime: present(keys, 'the option keys'), operations: present(operations, 'the option operations') };
+}
+
 function withKey({ f, value }: Invocation, key: string): Invocation {
   return value === undefined ? { f, key } : { f, key, value };
 }

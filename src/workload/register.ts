@@ -4,7 +4,7 @@ import { Refused } from '../system/tested-node.ts';
 import type { RegisterClient } from '../system/typed-clients.ts';
 import { readAt } from './final-reads.ts';
 import { mix } from './generators.ts';
-import { type ObjectRun, perKey } from './per-key.ts';
+import { keyOptionsOf, type ObjectRun, perKey } from './per-key.ts';
 import { kinds, resultOf } from './results.ts';
 import type { OperationGenerator, Workload } from './workload.ts';
 
@@ -14,9 +14,10 @@ export const register: Workload<RegisterClient> = {
   summary: 'reads, writes and compare-and-sets keys of a replicated map; judged by whether each key is linearizable',
   // Each key gets 200 operations. That is few enough to keep the linearizability check fast, even with unknown outcomes. It is also enough for a key
   // to stay in use from before a fault until after it.
+  options: { keys: 5, operations: 200 },
   start: (context) => {
     const cas = { isOffered: true };
-    return perKey(context, { atATime: 5, operations: 200 }, () => oneRegister(cas));
+    return perKey(context, keyOptionsOf(context), () => oneRegister(cas));
   },
   operations: {
     read: async (client, _value, { key }) => resultOf('read', (await client.read(key)) ?? null, kinds.numberOrNull),
@@ -39,7 +40,8 @@ export const sessionGuarantees: Workload<RegisterClient> = {
   summary:
     'reads and writes registers; judged by whether a client ever sees an older value than it wrote or read before',
   client: 'register',
-  start: (context) => perKey(context, { atATime: 3, operations: 200 }, () => oneRegister(null)),
+  options: { keys: 3, operations: 200 },
+  start: (context) => perKey(context, keyOptionsOf(context), () => oneRegister(null)),
   operations: register.operations,
   checkers: { sessions: (history) => checkSessions(history) },
 };

@@ -3,7 +3,7 @@ import { checkSetFull } from '../checker/invariants/set-full.ts';
 import type { KeyedRequestClient } from '../system/typed-clients.ts';
 import { readAt } from './final-reads.ts';
 import { mix } from './generators.ts';
-import { type ObjectRun, perKey } from './per-key.ts';
+import { keyOptionsOf, type ObjectRun, perKey } from './per-key.ts';
 import { kinds, resultOf } from './results.ts';
 import type { Workload } from './workload.ts';
 
@@ -13,7 +13,8 @@ export const requests: Workload<KeyedRequestClient> = {
     'makes requests with unique keys, and reads which took effect; each must do so exactly once, however often it was retried',
   // Requests are split into groups of limited size that share a key prefix. A read records only the requests in its own group, because recording all
   // of them on every read would make the history too large.
-  start: (context) => perKey(context, { atATime: 2, operations: 250 }, oneGroup),
+  options: { keys: 2, operations: 250 },
+  start: (context) => perKey(context, keyOptionsOf(context), oneGroup),
   operations: {
     request: async (client, request: string) => void (await client.request(request)),
     read: async (client, _value, { key }) => {

@@ -3,7 +3,7 @@ import { checkSetFull } from '../checker/invariants/set-full.ts';
 import type { SetClient } from '../system/typed-clients.ts';
 import { readAt } from './final-reads.ts';
 import { mix } from './generators.ts';
-import { type ObjectRun, perKey } from './per-key.ts';
+import { keyOptionsOf, type ObjectRun, perKey } from './per-key.ts';
 import { kinds, resultOf } from './results.ts';
 import type { Workload } from './workload.ts';
 
@@ -11,7 +11,8 @@ export const set: Workload<SetClient> = {
   name: 'set',
   summary: 'adds unique elements to sets and reads them; each must stay in its set',
   // Sets are kept small, because every read returns the whole set.
-  start: (context) => perKey(context, { atATime: 2, operations: 250 }, oneSet),
+  options: { keys: 2, operations: 250 },
+  start: (context) => perKey(context, keyOptionsOf(context), oneSet),
   operations: {
     add: async (client, element: number, { key }) => void (await client.add(key, element)),
     read: async (client, _value, { key }) => resultOf('read', (await client.read(key)) ?? [], kinds.numbers),

@@ -9,12 +9,19 @@ import { transactionResult } from './results.ts';
 import type { FinalRead, Workload, WorkloadContext, WorkloadRun } from './workload.ts';
 
 /**
+ * `keys` is the number of keys in use at a time, and `length` the most reads and writes in a transaction. A key is replaced with a new one after
+ * `writes` writes, because lists are read often and must stay short.
+ */
+const defaults = { keys: 4, writes: 40, length: 4 };
+
+/**
  * Transactions that read and append to lists. Each value is appended only once, so a read reveals the order of the appends. This is Jepsen's workload
  * of the same name, from which Elle infers dependencies.
  */
 export const append: Workload<ListClient> = {
   name: 'append',
   summary: 'transactions that read and append to lists; judged by the consistency model that the system promises',
+  options: defaults,
   start: (context) => new TransactionRun(context, 'append'),
   operations: {
     txn: async (client, operations: readonly ListOperation[]) =>
@@ -31,6 +38,7 @@ export const append: Workload<ListClient> = {
 export const rwRegister: Workload<TransactionClient> = {
   name: 'rw-register',
   summary: 'transactions that read and write registers; judged by the consistency model that the system promises',
+  options: defaults,
   start: (context) => new TransactionRun(context, 'w'),
   operations: {
     txn: async (client, operations: readonly RegisterOperation[]) =>
@@ -48,27 +56,26 @@ function promised(model: string | undefined): TransactionOptions {
 
 type Part = ListOperation | RegisterOperation;
 
-const keysAtATime = 4;
-const mostParts = 4;
 const shareOfReads = 0.5;
-/** The number of writes after which a key is replaced with a new one. Lists must stay short because they are read often. */
-const writesPerKey = 40;
 const keysPerFinalRead = 8;
 
 class TransactionRun implements WorkloadRun {
   readonly #context: WorkloadContext;
   readonly #writing: 'append' | 'w';
   readonly #keys: Keys;
+  readonly #mostParts: number;
 
   constructor(context: WorkloadContext, write: 'append' | 'w') {
     this.#context = context;
     this.#writing = write;
-    this.#keys = new Keys(context, keysAtATime, ({ lastValue }) => lastValue >= writesPerKey);
+    const { keys, writes, length } = { ...defaults, ...context.options };
+    this.#keys = new Keys(context, keys, ({ lastValue }) => lastValue >= writes);
+    this.#mostParts = length;
   }
 
   next(): Invocation {
     const { random } = this.#context;
-    const parts = Array.from({ length: random.integer(1, mostParts) }, () => this.#nextPart());
+    const parts = Array.from({ length: random.integer(1, this.#mostParts) }, () => this.#nextPart());
     return { f: 'txn', value: parts };
   }
 

@@ -36,11 +36,14 @@ export function typedClient(
 ): Client {
   let opened: Promise<ClosableClient> | null = null;
   let waits = 0;
+  let isShutOut = false;
   const opening = async (): Promise<ClosableClient> => {
     opened ??= Promise.resolve().then(open);
+    isShutOut = false;
     try {
       return await opened;
     } catch (error) {
+      isShutOut = true;
       opened = null;
       throw error;
     }
@@ -91,6 +94,9 @@ export function typedClient(
           },
           (thrown: unknown) => settle({ type: 'fail', error: errorOf(thrown) }),
         );
+    },
+    get isShutOut() {
+      return isShutOut;
     },
     close,
   };

@@ -19,6 +19,8 @@ export interface Workload<Typed extends object = object> {
    * the `lock` client.
    */
   readonly client?: string;
+  /** The workload's options, which are whole numbers from 1, with their defaults. Users set them after colons: `--workload append:keys=6`. */
+  readonly options?: WorkloadOptions;
   /** Creates the state of one run. */
   start(context: WorkloadContext): WorkloadRun;
   /** The functions that perform operations with a client, keyed by operation name (`f`). */
@@ -27,6 +29,8 @@ export interface Workload<Typed extends object = object> {
   readonly promises?: readonly string[];
   readonly checkers: Readonly<Record<string, WorkloadChecker>>;
 }
+
+export type WorkloadOptions = Readonly<Record<string, number>>;
 
 /**
  * Performs one operation with a client. Resolves to the completion's value, or to undefined to keep the invocation's value. Rejects with `Refused` if
@@ -59,6 +63,8 @@ export interface WorkloadContext {
   readonly clock: Clock;
   /** The source of randomness. The same seed produces the same operations. */
   readonly random: Random;
+  /** The values of the workload's options, including defaults. */
+  readonly options: WorkloadOptions;
 }
 
 /** The state of a workload during one run. */

@@ -14,7 +14,7 @@ import { sessions } from './sessions.ts';
 import { set } from './set.ts';
 import { append, rwRegister } from './transactions.ts';
 import { uniqueIds } from './unique-ids.ts';
-import type { Workload } from './workload.ts';
+import type { Workload, WorkloadOptions } from './workload.ts';
 
 export const workloads: readonly Workload[] = [
   broadcast,
@@ -63,6 +63,25 @@ export function workloadOf(run: { readonly workload: string; readonly workloadMo
   throw new UsageError('bad-option', `the run had a user-defined workload, ${workload}`, {
     remedy: `Name its module, if you trust it. The run had --workload ${shellWord(workloadModule)}.`,
   });
+}
+
+/** The largest value of a workload's option. */
+const largestOption = 100_000;
+
+/** Throws a UsageError if the workload lacks one of the options, or if a value is out of range. */
+export function requireWorkloadOptions({ name, options: known = {} }: Workload, given: WorkloadOptions): void {
+  for (const [option, value] of Object.entries(given)) {
+    const bad = (found: string, remedy: string) =>
+      new UsageError('bad-option', `--workload ${name}: ${found}`, { remedy });
+    const all = Object.keys(known);
+    if (!all.includes(option)) {
+      const takes = all.length === 0 ? 'It takes none.' : `${didYouMean(option, all)}It takes ${all.join(', ')}.`;
+      throw bad(`it has no option ${option}`, takes);
+    }
+    if (!Number.isInteger(value) || value < 1 || value > largestOption) {
+      throw bad(`${option} must be a whole number from 1 to ${largestOption}`, `Its default is ${known[option]}.`);
+    }
+  }
 }
 
 export function workloadsOf(system: SystemDefinition): readonly Workload[] {

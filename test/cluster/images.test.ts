@@ -1,11 +1,14 @@
-import { chmodSync, writeFileSync } from 'node:fs';
+import { chmodSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { nodeHooks } from '../../src/cluster/docker/base-image.ts';
 import { connectEngine } from '../../src/cluster/docker/engine.ts';
 import { podImages } from '../../src/cluster/docker/images.ts';
+import { preparedSystem } from '../../src/controller/user-module.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
-import { withDirectory } from '../cli/command-line.ts';
+import { type ImageSource, imageOf } from '../../src/system/definition.ts';
+import { withDirectory, writeFiles } from '../cli/command-line.ts';
+import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
 import { say } from './docker-support.ts';
 
@@ -30,6 +33,41 @@ const system = defineSystem({
   clients: { register: () => ({ read: async () => null, write: async () => null }) },
 });
 
+/** Runs a program of an image, and then removes the image. */
+async function printedBy(image: string, program: string): Promise<string> {
+  const { docker } = await connectEngine();
+  const container = await docker.createContainer({ Image: image, Cmd: [program], Tty: true });
+  try {
+    await container.start();
+    await container.wait();
+    return `${await container.logs({ stdout: true })}`.trim();
+  } finally {
+    await container.remove();
+    await docker.getImage(image).remove();
+  }
+}
+
+it.runIf(isLong && (await needsDocker()))('copies programs with their links before it runs commands', async () => {
+  await withDirectory(async (folder) => {
+    writeFiles(folder, { 'bin/server': '#!/bin/sh\ncat /greeting\n', 'text.txt': 'hello' });
+    chmodSync(join(folder, 'bin/server'), 0o755);
+    symlinkSync('server', join(folder, 'bin/alias'));
+    const image = { files: { '/usr/local/bin': './bin', '/a text': './text.txt' }, run: ['cp "/a text" /greeting'] };
+    const { definition } = await preparedSystem({ ...system, image: () => image }, 'own', join(folder, 'own.ts'));
+    const { docker } = await connectEngine();
+    const { node } = await podImages(docker, { system: definition, environment: process.env, say });
+    expect(await printedBy(node?.reference ?? '', 'alias')).toBe('hello');
+  });
+});
+
+it.each([undefined, { files: { 'usr/bin/server': './server' } }])(
+  'refuses %j as the image for an option',
+  async (wrong) => {
+    const { definition } = await preparedSystem({ ...system, image: () => wrong as ImageSource }, 'own', null);
+    expect(() => imageOf(definition, {})).toThrow(/the function `image` of a system returned/);
+  },
+);
+
 describe.runIf(await needsDocker())('an image with packages of conda-forge', () => {
   afterEach(() => vi.unstubAllEnvs());
 
@@ -44,17 +82,7 @@ describe.runIf(await needsDocker())('an image with packages of conda-forge', () 
       writeFileSync(join(folder, 'micromamba'), installer);
       chmodSync(join(folder, 'micromamba'), 0o755);
       vi.stubEnv('PATH', `${folder}${delimiter}${process.env['PATH']}`);
-      const image = await imageFor('4.2.6');
-      const { docker } = await connectEngine();
-      const container = await docker.createContainer({ Image: image, Cmd: ['alias'], Tty: true });
-      try {
-        await container.start();
-        await container.wait();
-        expect(`${await container.logs({ stdout: true })}`.trim()).toBe('server=4.2.6 from /opt/conda');
-      } finally {
-        await container.remove();
-        await docker.getImage(image).remove();
-      }
+      expect(await printedBy(await imageFor('4.2.6'), 'alias')).toBe('server=4.2.6 from /opt/conda');
       await expect(imageFor('4.2.6 missing')).rejects.toMatchObject({ code: 'image-build-failed' });
     });
   });

@@ -5,7 +5,9 @@ import { type VirtualClock, virtualClock } from '../../src/base/memory/clock.ts'
 import { seededRandom, seekableRandom } from '../../src/base/random.ts';
 import { type ClientSettings, Clients } from '../../src/controller/clients.ts';
 import type { NewOperation } from '../../src/history/operation.ts';
-import type { Client, Completion, Invocation } from '../../src/system/tested-node.ts';
+import { type Client, type Completion, type Invocation, Refused } from '../../src/system/tested-node.ts';
+import { register } from '../../src/workload/register.ts';
+import { typedClient } from '../../src/workload/typed-client.ts';
 import type { WorkloadRun } from '../../src/workload/workload.ts';
 
 interface Recorded extends NewOperation {
@@ -332,6 +334,26 @@ describe('a node that refuses connections', () => {
       expect(load.ofType('ok').length).toBeGreaterThan(700);
     },
   );
+
+  it.each([
+    ['cannot open a client', () => Promise.reject(new Error('the database system is starting up'))],
+    ['says so only in words', () => ({ read: () => Promise.reject(new Refused('Connection refused')) })],
+  ])('is also left alone if the driver %s', async (_, open) => {
+    const clock = virtualClock();
+    const recorded: NewOperation[] = [];
+    const read = () => ({ f: 'read', key: 'k1' });
+    const ports = {
+      ...{ clock, random: seededRandom(7), workloadRandom: seekableRandom(8), workload: { next: read, probe: read } },
+      record: (operation: NewOperation) => void recorded.push(operation),
+      open: (node: string) => typedClient(register, { clock, node, timeoutMs: 1000, open }),
+    };
+    const clients = new Clients(ports, { nodes: ['n1'], rate: 100, concurrency: 5, readers: 0 });
+    clients.start();
+    await clock.run(5 * seconds);
+    const failed = recorded.filter(({ type }) => type === 'fail').length;
+    expect(failed).toBeGreaterThanOrEqual(5);
+    expect(failed).toBeLessThan(50);
+  });
 
   it('is different from a node that refuses an operation', async () => {
     const mismatch: Completion = { type: 'fail', error: { code: 'cas-mismatch', message: 'another value' } };

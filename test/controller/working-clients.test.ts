@@ -79,7 +79,7 @@ it('leaves out nodes that did not recover from the final reads', async () => {
     asked.push(node);
     return node === 'n2' ? { type: 'info' } : { type: 'ok', ...(f === 'dequeue' ? { value: null } : {}) };
   };
-  const run = queue.start({ keyPrefix: '', nodes: cluster.nodes, clock, random: seededRandom(1) });
+  const run = queue.start({ keyPrefix: '', nodes: cluster.nodes, clock, random: seededRandom(1), options: {} });
   const isOver = (): boolean => clock.nowNs() > 1e9;
   const request = { timeoutMs: 1000, deadline: { isOver }, restoresMembership: false };
   const nodes = await clock.drive(awaitRecovery(cluster, run, perform, () => undefined, request));

@@ -41,7 +41,7 @@ class Slow {
   /** Broadcasts ten messages, and makes the final reads one second later. */
   async run(deadlineMs: number): Promise<Operation[]> {
     const { clock } = this;
-    const workload = broadcast.start({ keyPrefix: '', nodes, clock, random: seededRandom(1) });
+    const workload = broadcast.start({ keyPrefix: '', nodes, clock, random: seededRandom(1), options: {} });
     const record = (operation: Omit<Operation, 'index'>): void => {
       this.history.push({ index: this.history.length, time: clock.nowNs(), ...operation });
     };

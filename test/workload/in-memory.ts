@@ -39,7 +39,7 @@ export async function runInMemory<Typed extends object>(
   };
   const openTyped = createSystem({ clock, random: own, travel });
   const workloadRandom = random.fork('workload');
-  const run = workload.start({ keyPrefix: '', nodes, clock, random: workloadRandom });
+  const run = workload.start({ keyPrefix: '', nodes, clock, random: workloadRandom, options: workload.options ?? {} });
   const history: Operation[] = [];
   const record = (operation: NewOperation) =>
     void history.push({ index: history.length, time: clock.nowNs(), ...operation });

@@ -15,7 +15,7 @@ it('clients always have locks to use, although each lock is replaced after some 
   const random = seededRandom(1);
   let turn = 0;
   const clock = { ...virtualClock(), nowNs: () => turn * 50e6 };
-  const run = lock.start({ keyPrefix: '', nodes: ['n1'], clock, random });
+  const run = lock.start({ keyPrefix: '', nodes: ['n1'], clock, random, options: lock.options ?? {} });
   const holders = new Map<unknown, unknown>();
   const answer = ({ f, key, value }: Invocation): Completion['type'] => {
     if (random.fraction() < 0.01) return 'info';

@@ -48,7 +48,13 @@ describe('a run ends if a client returns', () => {
     expect(completion.error?.message).toContain(message);
 
     const failed = vi.fn();
-    const context = { keyPrefix: '', nodes: ['n1'], clock: virtualClock(), random: seededRandom(1) };
+    const context = {
+      keyPrefix: '',
+      nodes: ['n1'],
+      clock: virtualClock(),
+      random: seededRandom(1),
+      options: { keys: 2, operations: 100 },
+    };
     guardedRun(workloadNamed(name), context, failed).completed?.({ key: 'k1', ...invocation }, completion, 0);
     expect(failed).toHaveBeenCalledWith(expect.objectContaining({ code: 'wrong-result' }));
   });
@@ -62,7 +68,13 @@ it('a missing value is read as null', async () => {
 
 it('no compare-and-set is tried after a client did not support it', () => {
   const random = seededRandom(1);
-  const run = workloadNamed('register').start({ keyPrefix: '', nodes: ['n1'], clock: virtualClock(), random });
+  const run = workloadNamed('register').start({
+    keyPrefix: '',
+    nodes: ['n1'],
+    clock: virtualClock(),
+    random,
+    options: { keys: 5, operations: 200 },
+  });
   const client = { number: 0, node: 'n1', busyClients: 0, elapsedMs: 0, random };
   const drawn = () => {
     const operations = Array.from({ length: 200 }, () => run.next(client));

@@ -25,7 +25,11 @@ const systems: readonly Item[] = [
 const lists: Readonly<Record<string, (runsDirectory: string) => readonly Item[]>> = {
   nemeses: () =>
     nemesisKinds.map(({ name, summary, options }) => ({ name, summary, options: { ...options, ...scheduleOptions } })),
-  workloads: () => workloads.map(({ name, summary }) => ({ name, summary })),
+  workloads: () =>
+    workloads.map(({ name, summary, options = {} }) => ({
+      ...{ name, summary },
+      options: Object.fromEntries(Object.entries(options).map(([option, value]) => [option, `${value} unless given`])),
+    })),
   checkers: () => checkerNames,
   models: () => modelNames,
   bugs: () => (ownSystem.observer?.bugs ?? []).map(({ name, summary }) => ({ name, summary })),

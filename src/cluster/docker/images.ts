@@ -11,6 +11,7 @@ import { builtFolder } from '../../base/real/package-folder.ts';
 import {
   type ClusterPlan,
   dependenciesOf,
+  type ImageAdditions,
   type ImageSource,
   imageOf,
   isProject,
@@ -131,9 +132,12 @@ class ImageBuilder {
   async nodeImage(system: string, image: ImageSource): Promise<BaseImage | null> {
     if (typeof image === 'string') return availableImage(this.#docker, image, this.#say);
     const name = imageName(system);
-    if ('packages' in image) return this.image(name, new Map([['Dockerfile', { text: packagesDockerfile(image) }]]));
     if ('conda' in image) return this.#condaImage(name, image);
     if ('container' in image || 'compose' in image) return null;
+    if (!('dockerfile' in image)) {
+      const lines = 'packages' in image ? debianLines(image.packages) : ['RUN mkdir -p /data'];
+      return this.image(name, await databaseContext(lines, image));
+    }
     const { dockerfile, context = dirname(dockerfile), buildArguments = {} } = image;
     if (typeof context !== 'string') return this.image(name, await contextOf(dockerfile, context), buildArguments);
     // Always ask the engine to build this image, and rely on its build cache. Hashing the build context to detect changes would not work here,
@@ -155,9 +159,9 @@ class ImageBuilder {
    * Builds an image from conda packages, unless it already exists. The image tag is a hash of the requested package names, not of the installed
    * files. An existing image can therefore be found without installing the packages first.
    */
-  async #condaImage(name: string, { conda, run = [] }: CondaPackages): Promise<BaseImage> {
-    const dockerfile: BuildContext = new Map([['Dockerfile', { text: condaDockerfile(conda, run) }]]);
-    const reference = await this.#referenceOf(name, dockerfile, {});
+  async #condaImage(name: string, { conda, ...additions }: CondaPackages): Promise<BaseImage> {
+    const context = await databaseContext(condaLines(conda), additions);
+    const reference = await this.#referenceOf(name, context, {});
     const present = await findImage(this.#docker, reference);
     if (present !== null) return present;
     this.#say(`installing ${conda.join(', ')} from conda-forge`);
@@ -165,7 +169,7 @@ class ImageBuilder {
     try {
       await installPackages(conda, join(folder, 'conda'));
       const installed = await filesAt(join(folder, 'conda'), 'conda');
-      return await this.#fromContext(reference, new Map([...installed, ...dockerfile]), {});
+      return await this.#fromContext(reference, new Map([...installed, ...context]), {});
     } finally {
       await rm(folder, { recursive: true, force: true });
     }
@@ -213,13 +217,9 @@ function imageName(system: string): string {
   return `raft-chaos-${system.toLowerCase()}`;
 }
 
-function packagesDockerfile({ packages, run = [] }: { packages: readonly string[]; run?: readonly string[] }): string {
+function debianLines(packages: readonly string[]): readonly string[] {
   const install = `apt-get update && apt-get install -y --no-install-recommends ${packages.join(' ')}`;
-  return databaseDockerfile([
-    'ENV DEBIAN_FRONTEND=noninteractive',
-    `RUN ${install} && rm -rf /var/lib/apt/lists/* && mkdir -p /data`,
-    ...run.map((command) => `RUN ${command}`),
-  ]);
+  return ['ENV DEBIAN_FRONTEND=noninteractive', `RUN ${install} && rm -rf /var/lib/apt/lists/* && mkdir -p /data`];
 }
 
 type CondaPackages = Extract<ImageSource, { readonly conda: readonly string[] }>;
@@ -227,20 +227,29 @@ type CondaPackages = Extract<ImageSource, { readonly conda: readonly string[] }>
 /** The install prefix for conda-forge packages in the image. This path is embedded in the installed files. */
 const condaFolder = '/opt/conda';
 
-function condaDockerfile(packages: readonly string[], run: readonly string[]): string {
-  return databaseDockerfile([
+function condaLines(packages: readonly string[]): readonly string[] {
+  return [
     `LABEL raft-chaos.packages=${JSON.stringify(packages.join(' '))}`,
     `COPY conda ${condaFolder}`,
     `ENV PATH=${condaFolder}/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin`,
     'RUN mkdir -p /data',
-    ...run.map((command) => `RUN ${command}`),
-  ]);
+  ];
 }
 
-function databaseDockerfile(lines: readonly string[]): string {
+/** Creates a build context whose Dockerfile has `lines`, then copies the files, and then runs the commands. */
+async function databaseContext(
+  lines: readonly string[],
+  { files = {}, run = [] }: ImageAdditions,
+): Promise<BuildContext> {
+  const copies = Object.entries(files);
+  const copied = await Promise.all(copies.map(([, source], at) => filesAt(source, `files/${at}`)));
+  const additions = [
+    ...copies.map(([place], at) => `COPY ${JSON.stringify([`files/${at}`, place])}`),
+    ...run.map((command) => `RUN ${command}`),
+  ];
   // biome-ignore lint/suspicious/noTemplateCurlyInString: Docker puts the argument in.
   const first = ['ARG BASE_IMAGE', 'FROM ${BASE_IMAGE}', 'LABEL raft-chaos.image=node', 'ENTRYPOINT []'];
-  return `${[...first, ...lines].join('\n')}\n`;
+  return new Map([...copied.flat(), ['Dockerfile', { text: `${[...first, ...lines, ...additions].join('\n')}\n` }]]);
 }
 
 /** Installs packages on this machine rather than inside the image, because only this machine has the user's mirrors and certificates. */
