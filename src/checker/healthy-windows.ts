@@ -14,10 +14,11 @@ export interface HealthyWindow {
 
 /**
  * Returns all healthy windows that last at least `shortestNs`, from the first client operation until all faults are healed. Periods in which a fault
- * is being injected or healed are excluded, because the fault's effect is uncertain during them.
+ * is being injected or healed are excluded, because the fault's effect is uncertain during them. After a majority was killed, healing includes the time
+ * that the nodes take to start, up to `startNs`.
  */
-export function healthyWindows(history: readonly Operation[], shortestNs: number): HealthyWindow[] {
-  const faults = faultsOf(history);
+export function healthyWindows(history: readonly Operation[], shortestNs: number, startNs = 0): HealthyWindow[] {
+  const faults = faultsOf(history).map((fault) => withStartup(fault, history, startNs));
   const { beginNs, endNs } = timeUnderLoad(history);
   const changes = faults.flatMap(({ startTime, injectedTime, stopTime, endTime }) =>
     [startTime, injectedTime, stopTime, endTime].filter((time) => time !== undefined),
@@ -33,6 +34,17 @@ export function healthyWindows(history: readonly Operation[], shortestNs: number
     if (!isSettled || !leaveQuorumTogether(present)) return [];
     return [{ beginNs: fromNs, endNs: toNs, faults: present, hit: nodesHit(present) }];
   });
+}
+
+/** Extends a fault that killed a majority until each of its nodes has served a client again, but by no more than `startNs`. */
+function withStartup(fault: FaultRecord, history: readonly Operation[], startNs: number): FaultRecord {
+  const { nemesis, leavesQuorum, endTime, hit = [] } = fault;
+  if (startNs === 0 || leavesQuorum || endTime === undefined || !['kill', 'power'].includes(nemesis)) return fault;
+  const servedNs = hit.map((killed) => {
+    const served = history.find(({ type, node, time = 0 }) => type === 'ok' && node === killed && time > endTime);
+    return served?.time ?? Number.POSITIVE_INFINITY;
+  });
+  return { ...fault, endTime: Math.min(endTime + startNs, Math.max(endTime, ...servedNs)) };
 }
 
 /**

@@ -23,16 +23,17 @@ const declining: readonly string[] = ['cas-mismatch', 'held', 'declined'];
  * healthy, and clients must have been sending requests to that majority.
  *
  * Time lost to an overloaded machine is not counted, and neither are operations that were never sent. If an outage exceeds the patience only when
- * they are counted, the verdict is `unknown`.
+ * they are counted, the verdict is `unknown`. After a majority was killed, its nodes may take `startMs` to start before the patience begins.
  */
 export function checkProgress(
   history: readonly Operation[],
   patienceMs = defaultPatienceMs,
   machine?: MachineLoad,
+  startMs = 0,
 ): CheckerResult {
   const all = attemptsUnderLoad(history, patienceMs * 1e6);
   const attempts = all.filter(({ outcome }) => outcome !== 'unsent');
-  const windows = healthyWindows(history, patienceMs * 1e6);
+  const windows = healthyWindows(history, patienceMs * 1e6, startMs * 1e6);
   const underFault = windows.filter(({ faults }) => faults.length > 0);
   const findings = new Findings();
   for (const window of windows) {

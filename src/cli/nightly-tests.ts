@@ -3,8 +3,9 @@ import { noSuchName, UsageError } from '../base/errors.ts';
 import { isRecord } from '../base/value-checks.ts';
 import { backendOf } from '../controller/backend.ts';
 import type { Matrix } from '../controller/config.ts';
+import { planCount } from '../controller/default-plans.ts';
 import type { PlannedTest } from '../controller/night/plan.ts';
-import { completeOptions, type LoadedSystem } from '../controller/options.ts';
+import { completeOptions, type GivenOptions, isPlanned, type LoadedSystem } from '../controller/options.ts';
 import { ownSystem } from '../controller/own-system.ts';
 import { drawOptions } from '../controller/swarm/draw.ts';
 import { canBeSimulated } from '../system/definition.ts';
@@ -114,18 +115,33 @@ export async function plannedTest(words: readonly string[], isDocker: boolean): 
   const options = givenOptions({ ...given, ...(await askedNemeses(given.nemesis)) }, backend, modules);
   // A swarm executes many simulated runs, randomizing the unspecified options for each one.
   const isSwarm = backend === 'sim' && given.seed === undefined;
-  const { workload, nodes, nemeses, bug, timeLimitMs } = (isSwarm ? drawOptions : completeOptions)(options, 0);
+  const {
+    workload,
+    nodes,
+    nemeses,
+    bug,
+    timeLimitMs,
+    quietMs = 0,
+  } = (isSwarm ? drawOptions : completeOptions)(options, Number(given.seed ?? 0));
+  const hasPlans = isPlanned(options) && given.seed === undefined;
   const isDrawn = (option: unknown): boolean => isSwarm && option === undefined;
   const test = {
     backend,
     system: system?.definition.name ?? ownSystem.name,
     workload: isDrawn(options.workload) && bug === null ? null : workload,
-    nemesis: isDrawn(options.nemeses) ? null : (given.nemesis ?? nemeses.join(',')),
+    nemesis: isDrawn(options.nemeses) || hasPlans ? null : (given.nemesis ?? nemeses.join(',')),
     nodes: isDrawn(options.nodeCount) ? null : nodes.length,
     bug,
   } as const;
   const seed = given.seed === undefined ? {} : { seed: Number(given.seed) };
-  return { ...test, ...seed, name: nameOf(test, words), words, timeLimitMs };
+  const longestMs = hasPlans ? longestPlanMs(options) : timeLimitMs + quietMs;
+  return { ...test, ...seed, name: nameOf(test, words), words, timeLimitMs: longestMs };
+}
+
+/** The longest time limit and quiet time among the default plans, in milliseconds. */
+function longestPlanMs(given: GivenOptions): number {
+  const all = Array.from({ length: planCount }, (_, seed) => completeOptions(given, seed));
+  return Math.max(...all.map(({ timeLimitMs, quietMs = 0 }) => timeLimitMs + quietMs));
 }
 
 function argumentsIn(words: readonly string[]): RunArguments {

@@ -5,6 +5,7 @@ import { effectInWords } from '../checker/faults.ts';
 import { established } from '../checker/judge.ts';
 import { counted, unjudged } from '../checker/verdict.ts';
 import type { DetachedNode } from '../cluster/cluster.ts';
+import { planInWords } from '../controller/default-plans.ts';
 import { isStop } from '../controller/harness-failure.ts';
 import { runFiles } from '../controller/run-folder.ts';
 import {
@@ -93,7 +94,15 @@ function ended(terminal: Terminal, run: StoredRun, asJson: boolean): FinishedRun
   if (failure !== null && !(isVerdict && isStop(failure))) terminal.fail(failure);
   const interrupted = test.ending?.interrupted ?? false;
   if (!asJson) printDetached(terminal, run.detached, test.options.engines);
-  const about = { folder, seed: test.options.seed, command: test.command, historySha256, interrupted };
+  const { seed, plan } = test.options;
+  const about = {
+    folder,
+    seed,
+    ...(plan === undefined ? {} : { plan }),
+    command: test.command,
+    historySha256,
+    interrupted,
+  };
   const error = failure === null ? {} : { error: inJson(failure) };
   return {
     status,
@@ -133,6 +142,7 @@ function printVerdict(terminal: Terminal, { folder, results, test, historySha256
     terminal.print(`  ${fault.nemesis} ${fault.description}: ${effectInWords(fault)}`);
   }
   for (const sentence of results.neverHit ?? []) terminal.print(`  not tried: ${sentence}`);
+  if (test.options.plan !== undefined) terminal.print(`  plan: ${planInWords(test.options.plan)}`);
   terminal.print(`  report: ${relative(process.cwd(), join(folder, runFiles.report))}`);
   if (test.options.backend === 'sim') terminal.print(`  history: sha256 ${historySha256}`);
   terminal.print(`  seed ${test.options.seed}, again: ${test.command}`);

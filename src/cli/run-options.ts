@@ -4,6 +4,7 @@ import { noSuchName, UsageError } from '../base/errors.ts';
 import { shellWord } from '../base/shown-text.ts';
 import { clientAddressKinds } from '../cluster/cluster.ts';
 import { backendNames, backendOf, resolveBackend } from '../controller/backend.ts';
+import { planCount } from '../controller/default-plans.ts';
 import {
   type Concurrency,
   type GivenOptions,
@@ -32,7 +33,7 @@ export function addRunOptions(command: Command): Command {
     )
     .option(
       '--nemesis <list>',
-      'comma-separated faults, each with options after colons; or the file of a schedule or of your own nemesis; none for none (default: partition,kill)',
+      'comma-separated faults, each with options after colons; or the file of a schedule or of your own nemesis; none for none (default: partition,kill; with --system in Docker, one of five plans by the seed, which also sets the load)',
     )
     .option('--time-limit <duration>', 'how long clients and nemesis work (default: 30)')
     .option('--rate <number>', 'operations a second, all clients together (default: 100)')
@@ -45,6 +46,10 @@ export function addRunOptions(command: Command): Command {
     .option(
       '--recovery-timeout <duration>',
       'how long the cluster may take to work again after the heal (default: 30; with --system as long as a node may take to start, 60)',
+    )
+    .option(
+      '--quiet-time <duration>',
+      'how long the recovered cluster is left alone before the final reads (default: 0)',
     )
     .option('--election-timeout <range>', "range of the nodes' election time-outs (default: 300ms..600ms)")
     .option('--heartbeat <duration>', "interval of a leader's heartbeats (default: 75ms)")
@@ -106,6 +111,7 @@ const readers = {
   readers: (text) => ({ readers: clientsOption('--readers', text, 0) }),
   opTimeout: (text) => ({ opTimeoutMs: positiveDurationMs('--op-timeout', text) }),
   recoveryTimeout: (text) => ({ recoveryTimeoutMs: positiveDurationMs('--recovery-timeout', text) }),
+  quietTime: (text) => ({ quietMs: parseDurationMs(text, '--quiet-time') }),
   electionTimeout: (text) => {
     const [lowUs, highUs] = parseDurationRangeUs(text, '--election-timeout');
     return { electionTimeoutMs: [Math.round(lowUs / 1e3), Math.round(highUs / 1e3)] };
@@ -206,9 +212,9 @@ export async function askedWorkload(asked: string | undefined): Promise<AskedWor
   return { ...named, workloadOptions };
 }
 
-/** The given seed, or a random one. */
+/** The given seed, or a random one that has the first default plan. */
 export function firstSeed(given: string | undefined): number {
-  if (given === undefined) return Math.floor(Math.random() * 2 ** 31);
+  if (given === undefined) return 1 + planCount * Math.floor((Math.random() * 2 ** 31) / planCount);
   return integerOption('--seed', given, 0, 0xffffffff);
 }
 

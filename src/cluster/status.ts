@@ -23,8 +23,46 @@ export async function nodeStatus(cluster: Cluster, node: string, timeoutMs: numb
 export async function askStatus(cluster: Cluster, node: string, timeoutMs: number): Promise<ReportedStatus | null> {
   const { status } = cluster.system;
   if (status === undefined) return null;
-  const answer = status(new TestedNode(node, cluster, timeoutMs), cluster.plan);
+  // A real node's answer is still noted if it comes too late for this caller.
+  const isReal = cluster.backend !== 'sim';
+  const answer = status(
+    new TestedNode(node, cluster, isReal ? Math.max(timeoutMs, slowestMs) : timeoutMs),
+    cluster.plan,
+  );
+  if (isReal) noteAnswer(cluster, node, answer);
   return { term: 0, ...(await systemAnswer(cluster, timeoutMs, answer)), node };
+}
+
+/** How long after a status request its answer is still of use, in milliseconds. */
+const slowestMs = 4000;
+
+interface NotedAnswer {
+  readonly status: ReportedStatus;
+  readonly askedNs: number;
+  readonly tookMs: number;
+}
+
+/** For each cluster and node, the latest answer to a status request. There is no entry if the latest request failed. */
+const answers = new WeakMap<Cluster, Map<string, NotedAnswer>>();
+
+function noteAnswer(cluster: Cluster, node: string, answer: Promise<NodeStatus>): void {
+  const noted = entryOf(answers, cluster, () => new Map<string, NotedAnswer>());
+  const askedNs = cluster.clock.nowNs();
+  const note = (status: NodeStatus): void => {
+    const tookMs = (cluster.clock.nowNs() - askedNs) / 1e6;
+    noted.set(node, { status: { term: 0, ...status, node }, askedNs, tookMs });
+  };
+  Promise.resolve(answer).then(note, () => noted.delete(node));
+}
+
+/**
+ * Returns a node's recent answer if it took longer than `timeoutMs`, and null otherwise. A driver that connects anew for each request may never answer
+ * in time, and faults would then miss the leader. If a node that usually answers in time is silent, it is not slow but hurt.
+ */
+function slowAnswer(cluster: Cluster, node: string, timeoutMs: number): ReportedStatus | null {
+  const noted = answers.get(cluster)?.get(node);
+  if (noted === undefined || noted.tookMs < timeoutMs) return null;
+  return cluster.clock.nowNs() - noted.askedNs < slowestMs * 1e6 ? noted.status : null;
 }
 
 /**
@@ -41,7 +79,9 @@ export async function findLeader(cluster: Cluster, timeoutMs: number): Promise<s
 }
 
 export async function leaderStatus(cluster: Cluster, timeoutMs: number): Promise<ReportedStatus | null> {
-  const statuses = await Promise.all(servingNodes(cluster).map((node) => nodeStatus(cluster, node, timeoutMs)));
+  const nodes = servingNodes(cluster);
+  const timely = await Promise.all(nodes.map((node) => nodeStatus(cluster, node, timeoutMs)));
+  const statuses = nodes.map((node, place) => timely[place] ?? slowAnswer(cluster, node, timeoutMs));
   const sinceNs = leadingSince(cluster, statuses);
   let leader: ReportedStatus | null = null;
   for (const status of statuses) {

@@ -3,8 +3,7 @@ import { noSuchName, UsageError } from '../base/errors.ts';
 import { nodeNames } from '../base/node-names.ts';
 import { seededRandom } from '../base/random.ts';
 import { type ClientAddressKind, hostsOf } from '../cluster/cluster.ts';
-import { defaultEvery } from '../nemesis/schedule.ts';
-import { createNemesis, hasTargets, isLoaded, kindNamed } from '../nemesis/spec.ts';
+import { createNemesis, isLoaded, kindNamed } from '../nemesis/spec.ts';
 import {
   assertTimesFit,
   completeNodeOptions,
@@ -22,10 +21,10 @@ import {
   isProject,
   orBackend,
   type SystemDefinition,
-  survives,
 } from '../system/definition.ts';
 import type { WorkloadOptions } from '../workload/workload.ts';
 import { firstWorkloadOf, requireWorkloadOptions, workloadNamed, workloadsOf } from '../workload/workloads.ts';
+import { type PlannedRun, plannedOptions, usualNemeses } from './default-plans.ts';
 import { ownBug, ownSystem } from './own-system.ts';
 import type { Script } from './script.ts';
 
@@ -44,6 +43,8 @@ export interface RunOptions extends NodeOptions {
   readonly workloadOptions?: WorkloadOptions;
   /** The nemeses in command-line syntax, such as `partition:shape=halves:every=10`. */
   readonly nemeses: readonly string[];
+  /** The name of the default plan that filled in the options the user omitted. Absent if the run had none. */
+  readonly plan?: string;
   readonly timeLimitMs: number;
   /** Total operations per second across all clients. */
   readonly rate: number;
@@ -51,6 +52,8 @@ export interface RunOptions extends NodeOptions {
   readonly readers: number;
   readonly opTimeoutMs: number;
   readonly recoveryTimeoutMs: number;
+  /** How long the recovered system is left alone before the final reads, in milliseconds. Absent if they follow at once. */
+  readonly quietMs?: number;
   readonly seed: number;
   /** The addresses of the Docker engines to distribute the nodes across. If empty, only the engine at DOCKER_HOST is used. */
   readonly engines: readonly string[];
@@ -144,19 +147,20 @@ const defaultWorld: WorldOptions = {
 };
 
 /** Fills in defaults for the options that the user omitted. Throws a UsageError if options conflict. */
-export function completeOptions(given: GivenOptions, seed: number): RunOptions {
-  const system = given.system?.definition ?? ownSystem;
-  requireBackend(given.backend, system);
-  const bug = given.bug == null ? null : ownBug(given.bug);
+export function completeOptions(asked: GivenOptions, seed: number): RunOptions {
+  const system = asked.system?.definition ?? ownSystem;
+  requireBackend(asked.backend, system);
+  const bug = asked.bug == null ? null : ownBug(asked.bug);
   const dependencies = [...dependenciesOf(system).keys()];
   const nodes =
-    given.backend === 'docker' && isProject(system.image)
-      ? servicesOf(system.image, dependencies, given.nodeCount)
-      : nodeNames(given.nodeCount ?? system.nodes ?? 5);
+    asked.backend === 'docker' && isProject(system.image)
+      ? servicesOf(system.image, dependencies, asked.nodeCount)
+      : nodeNames(asked.nodeCount ?? system.nodes ?? 5);
   const nodeCount = nodes.length;
-  const { timeLimitMs = defaultTimeLimitMs } = given;
+  const workload = asked.workload ?? bug?.workload ?? firstWorkloadOf(system).name;
+  const given = isPlanned(asked) ? withPlan(asked, { system, workload, nodeCount, seed }) : asked;
+  const { timeLimitMs = defaultTimeLimitMs, quietMs = 0 } = given;
   const clients = countOf(given.concurrency ?? defaultConcurrency(given, nodeCount), nodeCount);
-  const workload = given.workload ?? bug?.workload ?? firstWorkloadOf(system).name;
   const options: RunOptions = {
     backend: given.backend,
     system: system.name,
@@ -165,17 +169,15 @@ export function completeOptions(given: GivenOptions, seed: number): RunOptions {
     workload,
     workloadModule: given.workloadModule ?? null,
     ...(given.workloadOptions === undefined ? {} : { workloadOptions: given.workloadOptions }),
-    nemeses:
-      given.nemeses ??
-      bug?.nemeses ??
-      system.survives?.filter((spec) => hasTargets(spec, nodeCount + dependencies.length)) ??
-      defaultNemeses(nodeCount, system, timeLimitMs),
+    nemeses: given.nemeses ?? bug?.nemeses ?? usualNemeses(system, nodeCount, timeLimitMs),
+    ...(given.plan === undefined ? {} : { plan: given.plan }),
     timeLimitMs,
     rate: given.rate ?? 100,
     concurrency: clients,
     readers: countOf(given.readers ?? { perNode: clients < nodeCount ? 0 : 1 }, nodeCount),
     opTimeoutMs: given.opTimeoutMs ?? (given.system === undefined ? 5000 : foreignOpTimeoutMs),
     recoveryTimeoutMs: given.recoveryTimeoutMs ?? defaultRecoveryTimeoutMs(given),
+    ...(quietMs === 0 ? {} : { quietMs }),
     seed,
     ...(given.system === undefined
       ? completeNodeOptions({ ...bug?.nodeOptions, ...given })
@@ -190,6 +192,19 @@ export function completeOptions(given: GivenOptions, seed: number): RunOptions {
   assertSystemCan(options, system);
   assertForContainers(options, system);
   return options;
+}
+
+/** Whether a run gets a plan. Plans are for a user's system in Docker, and only if the user leaves the faults to the harness. */
+export function isPlanned({ backend, system, nemeses }: GivenOptions): boolean {
+  return backend === 'docker' && system !== undefined && nemeses === undefined;
+}
+
+/** Fills in the options that the user omitted from the run's plan. */
+function withPlan(given: GivenOptions, run: Omit<PlannedRun, 'timeLimitMs'>): GivenOptions {
+  const planned = plannedOptions({ ...run, timeLimitMs: given.timeLimitMs });
+  const both = { ...planned, ...given };
+  if (planned.workloadOptions === undefined) return both;
+  return { ...both, workloadOptions: { ...planned.workloadOptions, ...given.workloadOptions } };
 }
 
 /** Throws a UsageError if the system cannot run on the given backend. */
@@ -230,28 +245,6 @@ function defaultConcurrency({ system }: GivenOptions, nodeCount: number): Concur
 function defaultRecoveryTimeoutMs({ backend, system }: GivenOptions): number {
   if (backend === 'sim' || system === undefined) return 30_000;
   return Math.max(30_000, system.definition.ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs);
-}
-
-/**
- * The default nemeses. If the system has dependencies, such as a database, one nemesis drops some of the dependencies' responses. This forces the
- * nodes to retry their requests, which exposes most bugs in such systems. Another slows the links to them, so that more requests overlap.
- *
- * Lost answers and lost writes need requests that reach the database, and overlapping faults let few through. So lost answers are the first fault,
- * which comes alone, unless the system states a `failoverMs`, which takes a partition to test. Durable dependencies are killed right after it.
- */
-function defaultNemeses(nodeCount: number, system: SystemDefinition, timeLimitMs: number): readonly string[] {
-  const dependencies = [...dependenciesOf(system)];
-  if (dependencies.length === 0) return nodeCount === 1 ? ['kill', 'pause'] : ['partition', 'kill'];
-  const nodes = (some: typeof dependencies): string => `nodes=${some.map(([name]) => name).join('+')}`;
-  const answers = `network:fault=answers:${nodes(dependencies)}`;
-  const durable = dependencies.filter(([, each]) => survives(each, 'kill'));
-  // The first fault ends after three quarters of a period, and the others begin after a whole one.
-  const part = (percent: number): string => `${Math.ceil(Number(defaultEvery(timeLimitMs)) * 10 * percent)}ms`;
-  return [
-    ...(system.failoverMs === undefined ? [answers, 'partition', 'kill'] : ['partition', 'kill', answers]),
-    `network:fault=delay:${nodes(dependencies)}`,
-    ...(durable.length === 0 ? [] : [`kill:${nodes(durable)}:at=${part(85)}:for=${part(10)}`]),
-  ];
 }
 
 function foreignSystem({ system, systemOptions = {} }: GivenOptions, workload: string): ForeignSystem | null {

@@ -20,6 +20,7 @@ export function commandOf(options: RunOptions): string {
     `--op-timeout ${options.opTimeoutMs / 1000}`,
     `--recovery-timeout ${options.recoveryTimeoutMs / 1000}`,
   ];
+  if (options.quietMs !== undefined) words.push(`--quiet-time ${options.quietMs / 1000}`);
   words.push(...nodeOptionWords(options));
   if (world !== null) {
     words.push(`--link-latency ${world.linkLatencyUs.join('us..')}us`);

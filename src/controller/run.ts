@@ -1,5 +1,5 @@
 import { present } from '../base/assert.ts';
-import type { Clock } from '../base/clock.ts';
+import { type Clock, cancellableSleep } from '../base/clock.ts';
 import { asChaosError, type ChaosError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
 import { type Random, type SeekableRandom, seekableRandom } from '../base/random.ts';
@@ -51,6 +51,7 @@ export type Phase =
   | 'running'
   | 'healing'
   | 'recovering'
+  | 'quiet time'
   | 'final reads'
   | 'collecting logs'
   | 'judging';
@@ -211,7 +212,7 @@ async function loadAndHurt(
 }
 
 async function recoverAndRead(
-  { options, cluster, record, enter }: RunContext,
+  { options, cluster, record, enter, interrupt }: RunContext,
   clients: Clients,
   workload: WorkloadRun,
   machine: MachineWatch,
@@ -245,6 +246,13 @@ async function recoverAndRead(
   }
   await ended;
   if (ending.kind === 'recovery') return;
+  if (options.quietMs !== undefined && nodes.length > 0 && !interrupt.requested) {
+    enter('quiet time');
+    const sleeper = cancellableSleep(cluster.clock);
+    const forget = interrupt.onRequest(() => sleeper.cancel());
+    await sleeper.sleep(options.quietMs);
+    forget();
+  }
   enter('final reads');
   const only = ending.kind === 'reads' ? ending.only : null;
   const serving = { nodes, clock: cluster.clock };

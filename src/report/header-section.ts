@@ -1,5 +1,6 @@
 import { formatCount, formatDuration, shortened } from '../base/figures.ts';
 import { type Results, unjudged, type Validity } from '../checker/verdict.ts';
+import { planInWords } from '../controller/default-plans.ts';
 import { withOptions } from '../controller/run-command.ts';
 import type { TestRecord } from '../controller/run-folder.ts';
 import { commandToCopy } from './command.ts';
@@ -42,6 +43,7 @@ ${promise !== null && fact('Expected promise', promise)}
 ${fact('Workload', withOptions(options.workload, options))}
 ${fact('Nodes', `${options.nodes.length}: ${options.nodes.join(' ')}`)}
 ${fact('Backend', options.backend)}
+${options.plan !== undefined && fact('Plan', planInWords(options.plan))}
 ${fact('Nemeses', options.nemeses.length === 0 ? 'none' : options.nemeses.join(', '))}
 ${fact('Seed', String(options.seed))}
 ${fact('Duration', duration(run))}

@@ -90,7 +90,10 @@ export interface SystemDefinition<Options extends string = string> {
 
   /** The promised consistency model for each workload, such as `{ append: 'snapshot-isolation' }`. Defaults to the strongest model. */
   readonly promises?: (options: Readonly<Record<Options, string>>) => Readonly<Record<string, string>>;
-  /** The nemeses that the system promises to survive. A run uses them unless `--nemesis` is given. */
+  /**
+   * The nemeses that the system promises to survive. A run has no others unless `--nemesis` is given. A name such as `kill` covers all its faults,
+   * including the kill of all nodes at once; `kill:target=one` covers only those. Defaults to `partition`, `kill` and `pause`.
+   */
   readonly survives?: readonly string[];
   /**
    * The maximum time for a healthy majority to resume serving clients after a fault, in milliseconds. A run that exceeds it is invalid. Defaults to
@@ -169,7 +172,7 @@ export type ImageSource =
   /** A container from `testcontainers` or one of its modules. The harness uses the container's image, command, environment and files. */
   | { readonly container: (node: PlannedNode, cluster: ClusterPlan) => GenericContainer };
 
-/** What is added to an image after its packages are installed. */
+/** The files and commands that complete an image after its packages are installed. */
 export interface ImageAdditions {
   /**
    * Local files and folders to copy, keyed by absolute path in the image, such as `{ '/usr/local/bin/server': './build/server' }`. Local paths are

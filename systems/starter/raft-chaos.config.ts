@@ -5,7 +5,6 @@ import { defineConfig } from 'raft-chaos';
  */
 export default defineConfig({
   system: './system.ts',
-  timeLimit: 30,
 
   // `raft-chaos nightly` tests as much as its budget allows, and summarizes the results on one page.
   nightly: { budget: '30m' },

@@ -44,6 +44,19 @@ describe('no-progress', () => {
     expect(checkProgress(script.at(6).stop('kill-1').history).valid).toBe(false);
   });
 
+  test('a killed majority may take time to start, but only until it has served clients', () => {
+    const all = { leavesQuorum: false, reach: { hit: ['n1', 'n2'], nodeCount: 2 } };
+    const healed = (fault: string) => new NemesisScript().success().start(fault, all).at(1).stop(fault);
+    const verdict = (script: NemesisScript, startMs: number) =>
+      checkProgress(deniedFrom(script, 3, 12).success().history, 3000, undefined, startMs).valid;
+    expect([verdict(healed('kill-1'), 20_000), verdict(healed('kill-1'), 2000)]).toEqual([true, false]);
+    expect(verdict(healed('pause-1'), 20_000)).toBe(false);
+    const served = healed('kill-1').at(2);
+    for (const node of all.reach.hit)
+      served.record({ process: served.begin('read', node), type: 'ok', f: 'read', node });
+    expect(verdict(served, 20_000)).toBe(false);
+  });
+
   test('progress is also required without any fault', () => {
     expect(checkProgress(deniedFrom(new NemesisScript().success(), 1, 9).history).valid).toBe(false);
   });

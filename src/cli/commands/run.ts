@@ -2,6 +2,7 @@ import { type Command, Option } from 'commander';
 import { parseDurationMs } from '../../base/duration.ts';
 import { UsageError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
+import { planCount, planInWords } from '../../controller/default-plans.ts';
 import { completeOptions, type GivenOptions } from '../../controller/options.ts';
 import { ownSystem } from '../../controller/own-system.ts';
 import { commandOf } from '../../controller/run-command.ts';
@@ -108,6 +109,10 @@ async function runInTurn(
   const runs: unknown[] = [];
   for (let place = 0; place < count && !(interrupt.requested && statuses.length > 0); place++) {
     const options = completeOptions(given, (first + place) % 2 ** 32);
+    if (options.plan !== undefined) {
+      const others = count === 1 ? `. --seeds ${planCount} goes through all plans` : '';
+      terminal.say(`plan ${planInWords(options.plan)}${others}`);
+    }
     const request = { options, system: given.system?.definition, command: commandOf(options), ...kept, interrupt };
     const finished = await runAndReport(terminal, request);
     statuses.push(finished.status);

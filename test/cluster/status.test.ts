@@ -1,0 +1,34 @@
+import { expect, it } from 'vitest';
+import { sleep } from '../../src/base/clock.ts';
+import { virtualClock } from '../../src/base/memory/clock.ts';
+import type { Cluster } from '../../src/cluster/cluster.ts';
+import { findLeader } from '../../src/cluster/status.ts';
+
+/** Looks for the leader for 300 ms in each second. The only node leads, and each of its answers takes the next of `delaysMs`. */
+async function leadersFound(delaysMs: readonly number[]) {
+  const clock = virtualClock();
+  const found: (string | null)[] = [];
+  const status = () => sleep(clock, delaysMs[found.length] ?? 0).then(() => ({ leads: true }));
+  const cluster = {
+    clock,
+    backend: 'docker',
+    nodes: ['n1'],
+    seesLeader: null,
+    system: { status },
+  } as unknown as Cluster;
+  for (const _ of delaysMs) {
+    found.push(await clock.drive(findLeader(cluster, 300)));
+    await clock.drive(sleep(clock, 700));
+  }
+  return found;
+}
+
+const never = 1e6;
+
+it('knows a leader whose answers come late, until they stop', async () => {
+  expect(await leadersFound([800, 800, never, never, never, never])).toEqual([null, 'n1', 'n1', 'n1', 'n1', null]);
+});
+
+it('does not take a quick node for the leader once it is silent', async () => {
+  expect(await leadersFound([10, never])).toEqual(['n1', null]);
+});

@@ -1,0 +1,85 @@
+import { Command } from 'commander';
+import { expect, it } from 'vitest';
+import { addRunOptions, askedWorkload, firstSeed, givenOptions, type RunArguments } from '../../src/cli/run-options.ts';
+import { completeOptions, type GivenOptions } from '../../src/controller/options.ts';
+import { commandOf } from '../../src/controller/run-command.ts';
+import { simulateRun } from '../../src/controller/simulation.ts';
+import { requireRunOptions } from '../../src/controller/stored-options.ts';
+import { defineSystem } from '../../src/system/define-system.ts';
+import type { SystemDefinition } from '../../src/system/definition.ts';
+
+const database = defineSystem({
+  name: 'database',
+  image: 'database:1',
+  port: 5432,
+  nodes: 3,
+  clients: { append: () => ({ transact: async (operations) => operations }) },
+});
+const system = { module: './database.ts', definition: database };
+
+/** The options of the runs with the seeds 1 to 5. */
+function series(given: Partial<GivenOptions> = {}, changes: Partial<SystemDefinition> = {}) {
+  const changed = { ...system, definition: { ...database, ...changes } };
+  return [1, 2, 3, 4, 5].map((seed) => completeOptions({ backend: 'docker', system: changed, ...given }, seed));
+}
+
+const plansOf = (...asked: Parameters<typeof series>) => series(...asked).map(({ plan }) => plan);
+
+it('gives five seeds five plans, and a drawn seed the usual one', () => {
+  expect(plansOf()).toEqual(['usual', 'full-speed', 'pauses', 'crashes', 'partitions']);
+  expect(Math.max(...series().map(({ timeLimitMs }) => timeLimitMs))).toBeLessThanOrEqual(60_000);
+  const drawn = Array.from({ length: 20 }, () => completeOptions({ backend: 'docker', system }, firstSeed(undefined)));
+  expect(new Set(drawn.map(({ plan }) => plan))).toEqual(new Set(['usual']));
+});
+
+it('has no plan if the user names the faults, or for our own node', () => {
+  for (const options of series({ nemeses: ['kill'] })) expect(options).toMatchObject({ rate: 100, opTimeoutMs: 2000 });
+  expect(completeOptions({ backend: 'docker' }, 2)).not.toHaveProperty('plan');
+});
+
+it.each([100, 5000, 33_333, 600_000])('obeys what the user gives, and fits its faults into %i ms', (timeLimitMs) => {
+  const given = { timeLimitMs, rate: 7, opTimeoutMs: 3 };
+  const all = series({ ...given, quietMs: 0, workloadOptions: { writes: 9 } });
+  for (const options of all) expect(options).toMatchObject({ ...given, workloadOptions: { writes: 9 } });
+  expect(all.some(({ quietMs }) => quietMs !== undefined)).toBe(false);
+  expect(all[1]?.workloadOptions).toEqual({ keys: 6, writes: 9 });
+});
+
+it('has no fault that the system does not claim to survive', () => {
+  const survives = ['kill:target=one', 'pause'];
+  expect(plansOf({}, { survives })).toEqual(['usual', 'full-speed', 'pauses', 'usual', 'usual']);
+  expect(series({}, { survives })[3]?.nemeses).toEqual(survives);
+  expect(series({}, { survives: [] }).flatMap(({ nemeses }) => nemeses)).toEqual([]);
+  expect(plansOf({ nodeCount: 1 })).toEqual(['usual', 'full-speed', 'pauses', 'crashes', 'usual']);
+});
+
+it('loses answers of dependencies in every plan', () => {
+  const all = series({}, { dependencies: { db: { image: 'db:1', port: 1 } } });
+  expect(all.map(({ nemeses }) => nemeses[0])).toEqual(all.map(() => 'network:fault=answers:nodes=db'));
+});
+
+it('stores the options of a plan, and prints a command that has them all', async () => {
+  for (const options of series()) {
+    expect(requireRunOptions(JSON.parse(JSON.stringify(options)), 'test.json')).toEqual(options);
+    const words = commandOf(options).replaceAll("'", '').split(' ').slice(2);
+    const asked = addRunOptions(new Command()).parse(words, { from: 'user' }).opts<RunArguments>();
+    const given = givenOptions(asked, 'docker', { system, ...(await askedWorkload(asked.workload)) });
+    expect({ ...completeOptions(given, firstSeed(asked.seed)), plan: options.plan }).toEqual(options);
+  }
+});
+
+it('leaves the cluster alone for the quiet time before the final reads', async () => {
+  const given = {
+    backend: 'sim',
+    workload: 'set',
+    nodeCount: 1,
+    nemeses: [],
+    timeLimitMs: 500,
+    quietMs: 3000,
+  } as const;
+  const { operations, results } = await simulateRun(completeOptions(given, 1));
+  const recovered = operations.findLast(({ f }) => f === 'recovery');
+  const read = operations.slice(recovered?.index).find(({ f, type }) => f === 'read' && type === 'invoke');
+  expect((read?.time ?? 0) - (recovered?.time ?? 0)).toBeGreaterThanOrEqual(3e9);
+  expect(results.valid).toBe(true);
+});
