@@ -1,9 +1,9 @@
-# The agent of a node's pod: the compiled agent program, and nft and iptables, which are installed from Debian if the base image does not have them.
+# The agent of a node's pod: the compiled agent program, and nft, iptables and Perl's modules, which are installed from Debian if the base image does not have them.
 ARG BASE_IMAGE=node:22-bookworm-slim
 FROM ${BASE_IMAGE}
 LABEL raft-chaos.image=agent
-RUN (command -v nft && command -v iptables) || \
-    (apt-get update && apt-get install -y --no-install-recommends nftables iptables && rm -rf /var/lib/apt/lists/*)
+RUN (command -v nft && command -v iptables && perl -MTime::HiRes -e 1) || \
+    (apt-get update && apt-get install -y --no-install-recommends nftables iptables perl && rm -rf /var/lib/apt/lists/*)
 WORKDIR /app
 COPY . /app/
 ENTRYPOINT ["node", "/app/dist/cluster/docker/agent/main.js"]

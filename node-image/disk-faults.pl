@@ -9,25 +9,26 @@
 #   lose            after the end of the node: undoes all writes that were not synced, but may leave some sectors of one.
 #   flip SHARE BIT  flips a bit in the file to which the node has written most. A share of 0 is its start, 1 its end. Prints the byte and the path.
 #   flip-back BYTE BIT PATH
+#   clocks PATCH    see clock-faults.pl.
 #   counts          prints the counts below, whether the calls are stopped, and the call at which they were.
 use strict;
 use warnings;
 use Fcntl;
 use Time::HiRes qw(time);
-require '/app/delays.pl';
+require "/app/$_.pl" for qw(delays system-calls clock-faults);
 
 # The trace is the harness's own record of the node.
 my $no_disk = qr{^(?!/)|^/(?:proc|sys|dev|memfd:)|^/data/trace\.jsonl$};
 my ($enospc, $eio) = (28, 5);
 my %kinds = (
-  (map { $_ => 'write' } 1, 18, 20, 285, 296, 326, 328),
-  (map { $_ => 'fdatasync' } 26, 74, 75, 162, 306),
-  (map { $_ => 'truncate' } 76, 77),
-  (map { $_ => 'rename' } 82, 264, 316),
-  (map { $_ => 'remove' } 87, 263),
+  (map { $_ => 'write' } qw(write pwrite64 writev fallocate pwritev copy_file_range pwritev2)),
+  (map { $_ => 'fdatasync' } qw(msync fsync fdatasync sync syncfs)),
+  (map { $_ => 'truncate' } qw(truncate ftruncate)),
+  (map { $_ => 'rename' } qw(rename renameat renameat2)),
+  (map { $_ => 'remove' } qw(unlink unlinkat)),
 );
 # Calls that name their file have the address of the name in this argument. All others have the number of a descriptor in the first, or in the third.
-my %named = (76 => 0, 82 => 1, 264 => 3, 316 => 3, 87 => 0, 263 => 1);
+my %named = (truncate => 0, rename => 1, renameat => 3, renameat2 => 3, unlink => 0, unlinkat => 1);
 my %count = map { $_ => 0 } my @counted = qw(operations enospc eio slowed slowed_s sound_syncs sound_syncs_s lost torn refused_in_life);
 # The files with writes that were not synced, by device and inode. Each write is [place, length, the bytes that it replaced, the size of the file before].
 my %files;
@@ -54,9 +55,9 @@ sub find_listener {
   for my $process (grep { (readlink "$_/exe" // '') eq '/raft-chaos-launch' } glob '/proc/[0-9]*') {
     my ($link) = grep { (readlink // '') =~ /seccomp/ } glob "$process/fd/*" or next;
     ($program) = $process =~ /(\d+)/;
-    my $handle = syscall 434, $program + 0, 0;    # pidfd_open
-    my $taken = syscall 438, $handle, ($link =~ /(\d+)$/)[0] + 0, 0;    # pidfd_getfd
-    syscall 3, $handle;
+    my $handle = system_call('pidfd_open', $program + 0, 0);
+    my $taken = system_call('pidfd_getfd', $handle, ($link =~ /(\d+)$/)[0] + 0, 0);
+    system_call('close', $handle);
     die "the launcher's listener: $!\n" if $taken < 0;
     open $listener, '+<&=', $taken or die "the launcher's listener: $!\n";
     $count{refused_in_life} = 0;
@@ -81,19 +82,20 @@ sub arrived {
     return;
   }
   my ($id, $thread, undef, $number, undef, undef, @arguments) = unpack 'QLLlLQQ6', $request;
-  my $kind = $kinds{$number} or return answer($id, 0, 1);
+  my $call = name_of_call($number);
+  my $kind = $kinds{$call} or return clock_call($id, $thread, $call, \@arguments);
   my ($path, $link);
-  if (defined $named{$number}) { ($path) = memory($thread, $arguments[$named{$number}], 4096) =~ /^([^\0]*)/; $path = "/$path" if $path !~ m{^/} }
-  elsif ($number == 162 || $number == 306) { $path = '/' }
-  elsif ($number == 26) { ($path, $link) = mapped($thread, $arguments[0]) }
-  else { $link = "/proc/$thread/fd/" . $arguments[$number == 326 ? 2 : 0]; $path = readlink $link }
+  if (defined $named{$call}) { ($path) = memory($thread, $arguments[$named{$call}], 4096) =~ /^([^\0]*)/; $path = "/$path" if $path !~ m{^/} }
+  elsif ($call eq 'sync' || $call eq 'syncfs') { $path = '/' }
+  elsif ($call eq 'msync') { ($path, $link) = mapped($thread, $arguments[0]) }
+  else { $link = "/proc/$thread/fd/" . $arguments[$call eq 'copy_file_range' ? 2 : 0]; $path = readlink $link }
   return answer($id, 0, 1) if !defined $path || $path =~ $no_disk;
 
   $count{operations}++;
   $stopped_at = "$kind of $path" if $left && --$left == 0;
   if (defined $stopped_at) { push @stopped, $id; return }
 
-  my $write = $kind eq 'write' || $number == 77 ? change_of($thread, $link, $number, \@arguments) : undef;
+  my $write = $kind eq 'write' || $call eq 'ftruncate' ? change_of($thread, $link, $call, \@arguments) : undef;
   my @all = ($kind eq 'fdatasync' && $link && -d $link ? 'sync-directory' : $kind, $write && $write->{synced} ? 'fdatasync' : ());
   my ($delay, $error) = (0, 0);
   for (@rules) {
@@ -108,7 +110,7 @@ sub arrived {
   my $finish = sub {
     if ($error) { $count{$error == $eio ? 'eio' : 'enospc'}++; $count{refused_in_life}++; answer($id, $error, 0) }
     elsif ($write) { keep($write, $link); answer($id, 0, 1) }
-    elsif ($kind eq 'fdatasync') { answer($id, sync_now($number, $link)) }
+    elsif ($kind eq 'fdatasync') { answer($id, sync_now($call, $link)) }
     else { answer($id, 0, 1) }
     if ($delay) { $count{slowed}++; $count{slowed_s} += time - $began }
     elsif ($kind eq 'fdatasync' && !$error) { $count{sound_syncs}++; $count{sound_syncs_s} += time - $began }
@@ -128,24 +130,24 @@ sub mapped {
 
 # What a write or truncation will replace.
 sub change_of {
-  my ($thread, $link, $number, $arguments) = @_;
+  my ($thread, $link, $call, $arguments) = @_;
   my @found = stat $link;
   return unless @found && -f _;
-  my ($position, $flags) = slurp("/proc/$thread/fdinfo/" . $arguments->[$number == 326 ? 2 : 0]) =~ /pos:\s*(\d+)\s+flags:\s*(\d+)/ or return;
+  my ($position, $flags) = slurp("/proc/$thread/fdinfo/" . $arguments->[$call eq 'copy_file_range' ? 2 : 0]) =~ /pos:\s*(\d+)\s+flags:\s*(\d+)/ or return;
   $flags = oct $flags;
   my ($at, $length, $size) = ($position, $arguments->[2], $found[7]);
-  if ($number == 77) { ($at, $length) = ($arguments->[1], 0) }
-  elsif ($number == 285) { ($at, $length) = @$arguments[2, 3] }
-  elsif ($number == 326) { $at = unpack 'Q', memory($thread, $arguments->[3], 8) if $arguments->[3]; $length = $arguments->[4] }
-  elsif ($number != 1 && $number != 18) {
+  if ($call eq 'ftruncate') { ($at, $length) = ($arguments->[1], 0) }
+  elsif ($call eq 'fallocate') { ($at, $length) = @$arguments[2, 3] }
+  elsif ($call eq 'copy_file_range') { $at = unpack 'Q', memory($thread, $arguments->[3], 8) if $arguments->[3]; $length = $arguments->[4] }
+  elsif ($call ne 'write' && $call ne 'pwrite64') {
     my @parts = unpack 'Q*', memory($thread, $arguments->[1], 16 * $arguments->[2]);
     $length = 0;
     $length += $parts[2 * $_ + 1] for 0 .. @parts / 2 - 1;
   }
-  $at = $arguments->[3] if $number == 18 || $number == 296 || $number == 328 && $arguments->[3] != ~0;
-  $at = $size if $flags & O_APPEND && $kinds{$number} eq 'write' && $number != 285;
-  my $synced = $flags & O_DSYNC || $number == 328 && $arguments->[5] & 6;    # RWF_DSYNC and RWF_SYNC
-  return { file => "$found[0]:$found[1]", at => $at, length => $length, size => $size, synced => $synced, cut => $number == 77 };
+  $at = $arguments->[3] if $call eq 'pwrite64' || $call eq 'pwritev' || $call eq 'pwritev2' && $arguments->[3] != ~0;
+  $at = $size if $flags & O_APPEND && $kinds{$call} eq 'write' && $call ne 'fallocate';
+  my $synced = $flags & O_DSYNC || $call eq 'pwritev2' && $arguments->[5] & 6;    # RWF_DSYNC and RWF_SYNC
+  return { file => "$found[0]:$found[1]", at => $at, length => $length, size => $size, synced => $synced, cut => $call eq 'ftruncate' };
 }
 
 sub keep {
@@ -164,12 +166,12 @@ sub keep {
 
 # Makes a sync in place of the node, so that its end is known. Returns the error, and whether the node has to make the call itself.
 sub sync_now {
-  my ($number, $link) = @_;
-  if ($number == 162 || $number == 306) { %files = (); return (0, 1) }
+  my ($call, $link) = @_;
+  if ($call eq 'sync' || $call eq 'syncfs') { %files = (); return (0, 1) }
   my @found = stat $link;
-  if ($number == 26 || !-f _) { delete $files{"$found[0]:$found[1]"} if @found; return (0, 1) }
+  if ($call eq 'msync' || !-f _) { delete $files{"$found[0]:$found[1]"} if @found; return (0, 1) }
   sysopen my $file, $link, O_RDONLY or return (0, 1);
-  return ($! + 0, 0) if syscall($number, fileno $file) != 0;
+  return ($! + 0, 0) if system_call($call, fileno $file) != 0;
   delete $files{"$found[0]:$found[1]"};
   return (0, 0);
 }
@@ -206,6 +208,7 @@ sub flip {
 
 sub asked {
   my ($request, @words) = split ' ', shift;
+  return print clocks_asked(@words), "\n" if $request eq 'clocks';
   if ($request eq 'flip') {
     # A file without a name was deleted.
     my ($most) = sort { $b->[1] <=> $a->[1] } grep { (stat $_->[0])[3] && -s _ } values %written;
@@ -237,7 +240,7 @@ while (1) {
   my @due = grep { $_->[0] <= time } @late;
   if (@due) { my %is_due = map { $_ => 1 } @due; @late = grep { !$is_due{$_} } @late; $_->[1]->() for @due }
   my $ready = '';
-  vec($ready, fileno $_, 1) = 1 for \*STDIN, defined $listener ? $listener : ();
+  vec($ready, fileno $_, 1) = 1 for \*STDIN, stops(), defined $listener ? $listener : ();
   my $wait = defined $listener ? undef : 0.01;
   for (@late) { my $left = $_->[0] - time; $left = 0 if $left < 0; $wait = $left if !defined $wait || $left < $wait }
   select($ready, undef, undef, $wait) > 0 or next;
@@ -245,5 +248,6 @@ while (1) {
     sysread STDIN, $typed, 65536, length $typed or last;
     asked($1) while $typed =~ s/^(.*)\n//;
   }
+  threads_stopped() if vec $ready, fileno stops(), 1;
   arrived() if defined $listener && vec $ready, fileno $listener, 1;
 }

@@ -1,6 +1,6 @@
 import { asChaosError } from '../base/errors.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import { hurtsDisks } from '../nemesis/spec.ts';
+import { hurtsClocks, hurtsDisks } from '../nemesis/spec.ts';
 import { canBeSimulated, canRunInDocker, type SystemDefinition } from '../system/definition.ts';
 import type { RunOptions } from './options.ts';
 import { testedSystem } from './own-system.ts';
@@ -53,6 +53,7 @@ export async function createCluster(
       engines,
       clientAddresses,
       hurtsDisks: faults.some(hurtsDisks),
+      hurtsClocks: faults.some(hurtsClocks),
     },
   );
 }

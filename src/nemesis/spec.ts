@@ -111,6 +111,11 @@ export function hurtsDisks(spec: string): boolean {
   return kindNamed(spec.split(':')[0] ?? '').hurtsDisks === true;
 }
 
+/** Whether this nemesis needs the `clocks` port. */
+export function hurtsClocks(spec: string): boolean {
+  return kindNamed(spec.split(':')[0] ?? '') === clock;
+}
+
 function parseSpec(spec: string): { readonly kind: NemesisKind; readonly options: Map<string, string> } {
   const [name = '', ...pairs] = spec.split(':');
   const kind = kindNamed(name);

@@ -71,7 +71,10 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', {
   const attached = (runId: string, nodes = services) => {
     runIds.push(runId);
     const image = { compose: project, services: nodes };
-    return new DockerCluster({ runId, nodes, seed: 1 }, { say, system: { ...system, image, keep: /^/ } });
+    return new DockerCluster(
+      { runId, nodes, seed: 1 },
+      { say, system: { ...system, image, keep: /^/ }, hurtsClocks: true },
+    );
   };
 
   if (isLong) {

@@ -14,7 +14,7 @@ describe.skipIf(!(await needsDocker()))('the port', { timeout: 120_000 }, () => 
       return {
         cluster: new DockerCluster(
           { runId, nodes, seed: 11 },
-          { system: raft, say, clientAddresses, hurtsDisks: true },
+          { system: raft, say, clientAddresses, hurtsDisks: true, hurtsClocks: true },
         ),
         crash: (node) => killContainer(runId, node),
       };

@@ -1,8 +1,10 @@
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { processors, systemCalls } from '../../src/cluster/docker/agent/system-calls.ts';
+import { launcherFile } from '../../src/cluster/docker/launcher.ts';
 import { needsProgram } from '../support/needs.ts';
 
 const folder = 'node-image/machine-code';
@@ -63,6 +65,46 @@ buffer: .fill 80, 1, 0
     expect(timeAt(64, 1e-6) - timeAt(0, 1e-9)).toBeCloseTo(3600, 0);
   });
 });
+
+describe.skipIf(!needsProgram('qemu-aarch64', '--version'))('the launcher for arm64, as an emulator runs it', () => {
+  const launch = (bytes: Buffer, ...words: readonly string[]) => {
+    const path = join(made, 'launch');
+    writeFileSync(path, bytes, { mode: 0o755 });
+    const env = { PATHS: '/', PATH: `/nowhere:${process.env['PATH']}`, WORD: 'kept' };
+    const { status, stdout } = spawnSync('qemu-aarch64', [path, ...words], { env, encoding: 'utf8' });
+    rmSync(path);
+    return [status, stdout];
+  };
+
+  // The emulator has no seccomp.
+  it('does not start the program without its filter', async () => {
+    expect(launch(await launcherFile('arm64', { disks: true, clocks: true }), 'true')).toEqual([125, '']);
+  });
+
+  it('finds the program, and passes its arguments and environment on', async () => {
+    const bytes = await launcherFile('arm64', { disks: true, clocks: true });
+    // Lets the call `getpid` succeed in place of `seccomp`.
+    const movX8 = (number: number) => Buffer.from(new Uint32Array([0xd2800008 + number * 32]).buffer);
+    movX8(172).copy(bytes, bytes.indexOf(movX8(277)));
+    expect(launch(bytes, 'sh', '-c', 'echo $WORD $0', 'too')).toEqual([0, 'kept too\n']);
+    expect(launch(bytes, '/bin/sh', '-c', 'exit 3')).toEqual([3, '']);
+    expect(launch(bytes, 'no-such-program')).toEqual([127, '']);
+  });
+});
+
+// arm64 has the numbers that Linux gives to all newer processors.
+const headers = { 'x86-64': 'asm/unistd_64.h', arm64: 'asm-generic/unistd.h' };
+
+it.skipIf(process.arch !== 'x64' || !needsProgram('cpp', '--version')).each(processors)(
+  'has the numbers of system calls that the headers of Linux have for %s',
+  (processor) => {
+    const numbers = [...systemCalls('node-image', processor)];
+    const input = `#include <${headers[processor]}>\n${numbers.map(([name]) => `__NR_${name}`).join(' ')}`;
+    const found = execFileSync('cpp', ['-P', '-D__ARCH_WANT_RENAMEAT'], { input, encoding: 'utf8' });
+    expect(numbers.length).toBeGreaterThan(20);
+    expect(found.trim().split('\n').at(-1)).toBe(numbers.map(([, number]) => number).join(' '));
+  },
+);
 
 /** Calls a clock function with a clock's number and the place in the buffer for its answer. */
 function call(instructions: string, clock: number, place: number): string {

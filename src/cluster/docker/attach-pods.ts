@@ -119,6 +119,7 @@ const answersWithoutAgent: { readonly [Op in AgentOperation]?: AgentCalls[Op]['a
   outbound: [],
   listening: [],
   time: null,
+  uncorrectedWait: null,
 };
 
 /** The maximum number of attempts to reach or replace an agent that fails to start or respond. */

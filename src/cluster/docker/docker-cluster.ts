@@ -66,6 +66,8 @@ export interface DockerOptions {
   readonly clientAddresses?: ClientAddressKind;
   /** Whether to enable disk and power faults. Off by default, because supporting them slows the nodes down. */
   readonly hurtsDisks?: boolean;
+  /** Whether to enable clock faults. Off by default, for the same reason. */
+  readonly hurtsClocks?: boolean;
 }
 
 /** The timeout for requests to nodes during cluster startup. */
@@ -83,7 +85,7 @@ export class DockerCluster implements Cluster {
   readonly network: NetworkFaults;
   readonly power: PowerFaults | null;
   readonly disks: AgentDiskFaults | null;
-  readonly clocks: AgentClockFaults;
+  readonly clocks: AgentClockFaults | null;
   readonly addresses = null;
   readonly directories = null;
   readonly machine: AgentMeter;
@@ -117,8 +119,10 @@ export class DockerCluster implements Cluster {
     const hurtsDisks = dockerOptions.hurtsDisks === true && !isProject(system.image);
     this.disks = hurtsDisks ? new AgentDiskFaults((node) => this.#linkOf(node)) : null;
     this.power = this.disks && this.#powerFaults(this.disks);
+    this.clocks = dockerOptions.hurtsClocks === true ? new AgentClockFaults((node) => this.#podOf(node)) : null;
     this.#made = new DockerNodes({
       disks: this.disks,
+      hurtsClocks: this.clocks !== null,
       clusterId: this.#id,
       cluster: options,
       nodes: this.nodes,
@@ -126,7 +130,7 @@ export class DockerCluster implements Cluster {
       systemOptions,
       subnet: environment['RAFT_CHAOS_SUBNET'] || null,
       say: dockerOptions.say,
-      startedAgain: (node) => this.clocks.renew(node),
+      startedAgain: async (node) => this.clocks?.renew(node),
     });
     this.machine = new AgentMeter(this.#made.links);
     // docker-compose nodes cannot be paused with signals. The signals would go through the engine, which would disable the container's restart
@@ -141,7 +145,6 @@ export class DockerCluster implements Cluster {
       dropped: async () => this.#started().dropped(),
       probe: async () => this.#started().probe(),
     };
-    this.clocks = new AgentClockFaults((node) => this.#podOf(node));
     this.network = {
       degrade: async (fault, links, condition) => this.#started().degrade(fault, links, condition),
       restore: async (fault) => this.#started().restore(fault),
@@ -201,6 +204,7 @@ export class DockerCluster implements Cluster {
     const addresses = await this.#reachPods();
     const version = await this.#untilReady(pods);
     this.#made.linkFaults = new AgentLinkFaults(pods);
+    await this.clocks?.prepare(this.nodes);
     return {
       ...(version === null ? {} : { systemVersion: version }),
       ...(await factsOf(pods, images)),
@@ -234,7 +238,7 @@ export class DockerCluster implements Cluster {
     // Try to heal every node, even if some attempts fail.
     const healed = await Promise.allSettled([
       links.healAll(),
-      this.clocks.healAll(),
+      this.clocks?.healAll(),
       this.disks?.healAll(),
       ...this.nodes.map((node) => this.#processOf(node).recover()),
     ]);

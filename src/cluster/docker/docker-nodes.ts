@@ -28,6 +28,8 @@ interface DockerNodesOptions {
   readonly say: (line: string) => void;
   /** The disk fault injector, or null if disk and power faults are disabled. */
   readonly disks: AgentDiskFaults | null;
+  /** Whether the nodes' clocks may be changed. */
+  readonly hurtsClocks: boolean;
   /** Called after an existing container has restarted and been given a new agent. */
   readonly startedAgain: (node: string) => Promise<void>;
 }
@@ -147,7 +149,7 @@ export class DockerNodes {
       planned: (all) => this.#planned(all),
       images,
       watch,
-      hurtsDisks: this.#options.disks !== null,
+      intercepted: { disks: this.#options.disks !== null, clocks: this.#options.hurtsClocks },
       throwIfStopped: () => this.throwIfStopped(),
       labels: clusterLabels(cluster.runId, clusterId),
       subnet: chosen,

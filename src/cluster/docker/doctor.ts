@@ -1,15 +1,18 @@
 import { randomUUID } from 'node:crypto';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type Docker from 'dockerode';
 import { combined } from '../../base/conditions.ts';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
 import { patientDeadline } from '../../base/real/patience.ts';
 import { noLinkFaults, trueClocks } from './agent/protocol.ts';
 import type { AgentLink } from './agent-link.ts';
 import { clientAddresses, type ReachedNode } from './client-addresses.ts';
+import { lastWords } from './collect.ts';
 import type { DockerOptions } from './docker-cluster.ts';
 import { clusterLabels, connectEngine } from './engine.ts';
 import { podImages } from './images.ts';
+import type { Intercepted } from './launcher.ts';
 import { startAgent, startNodeContainer } from './make-pods.ts';
 import { createNetwork } from './network.ts';
 import { removeCluster } from './removal.ts';
@@ -89,7 +92,7 @@ export async function dockerDoctor(options: DockerOptions): Promise<readonly Che
       if (link !== null) {
         await check('partitions (nft)', () => tryCut(link as AgentLink, address));
         await check('slow links (NFQUEUE)', () => tryDelay(link as AgentLink, address));
-        const startNode = (what: string, isLaunched: boolean, command: readonly string[]) =>
+        const startNode = (what: string, intercepted: Intercepted, command: readonly string[]) =>
           startNodeContainer(engine, {
             ...{
               node: 'doctor',
@@ -98,18 +101,20 @@ export async function dockerDoctor(options: DockerOptions): Promise<readonly Che
               agentId,
               environment: {},
               files: {},
-              isLaunched,
+              intercepted,
               command,
             },
             settings: { create: { Image: images.agent.reference, Entrypoint: [] }, host: {}, archives: [] },
           });
         await check('clocks (vDSO)', async () => {
-          await startNode('clocks', false, ['sleep', 'infinity']);
-          return tryClock(link as AgentLink);
+          await link?.request('disk', { impairments: [] });
+          const program = ['perl', '-MTime::HiRes=clock_nanosleep', '-e', waitAfterJump()];
+          const container = await startNode('clocks', { disks: false, clocks: true }, program);
+          return tryClock(link as AgentLink, container).finally(() => container.remove({ force: true }));
         });
         await check('disks and power (seccomp)', async () => {
           await link?.request('disk', { impairments: [] });
-          await startNode('disks', true, ['perl', '-MIO::Handle', '-e', twoWrites]);
+          await startNode('disks', { disks: true, clocks: false }, ['perl', '-MIO::Handle', '-e', twoWrites]);
           return tryPower(link as AgentLink);
         });
         await check('way of clients to containers', () =>
@@ -157,15 +162,29 @@ async function tryDelay(link: AgentLink, address: string): Promise<readonly [tru
 
 const triedJumpMs = 3_600_000;
 
-/** Shifts the node's wall clock, and checks that a program in the pod would see the change. */
-async function tryClock(link: AgentLink): Promise<readonly [true, string]> {
+const waitedWithinMs = 10_000;
+
+/** A program that waits until its clock has jumped, and then until a point in time that is at most a second away. */
+function waitAfterJump(): string {
+  const jumpedS = Math.round((Date.now() + triedJumpMs / 2) / 1000);
+  return `$| = 1; select undef, undef, undef, 0.01 until time > ${jumpedS}; clock_nanosleep(0, (time + 1) * 1e9, 1); print "waited\\n"; sleep`;
+}
+
+/** Shifts the node's wall clock, and checks that its program sees the change and can still wait until a point in time. */
+async function tryClock(link: AgentLink, container: Docker.Container): Promise<readonly [true, string]> {
   await link.request('clocks', { since: trueClocks, change: { jumpMs: triedJumpMs } });
   const time = await link.request('time', {});
   const aheadMs = (time?.wallMs ?? 0) - Date.now();
   if (Math.abs(aheadMs - triedJumpMs) > triedJumpMs / 10) {
     throw new ChaosError('no-clock-faults', `a clock that should be ahead by an hour is ahead by ${aheadMs / 1000} s`);
   }
-  return [true, 'a jump by an hour was measured'];
+  for (const deadline = patientDeadline(waitedWithinMs); (await lastWords(container)) !== 'waited'; await sleep(50)) {
+    if (!deadline.isOver()) continue;
+    throw new ChaosError('no-clock-faults', 'after a jump of the clock, a wait until a point in time did not end', {
+      remedy: 'The engine must let the agent use ptrace. Otherwise leave out the nemesis clock.',
+    });
+  }
+  return [true, 'a jump by an hour was measured, and a wait after it ended in time'];
 }
 
 const writtenWithinMs = 10_000;

@@ -95,16 +95,18 @@ export function imageCopies(
 
 export const nodeImageFolder = join(dirname(builtFolder), 'node-image');
 
+const helperFiles = [
+  ...['machine-code', 'system-calls.txt', 'system-calls.pl'],
+  ...['clock-faults.pl', 'delays.pl', 'disk-faults.pl', 'slow-links.pl'],
+];
+
 function agentContext(): Promise<BuildContext> {
   return contextOf(join(nodeImageFolder, 'agent.Dockerfile'), {
     'package.json': join(nodeImageFolder, 'node-package.json'),
     'dist/base': join(builtFolder, 'base'),
     'dist/cluster/echoes.js': join(builtFolder, 'cluster', 'echoes.js'),
     'dist/cluster/docker/agent': join(builtFolder, 'cluster', 'docker', 'agent'),
-    'machine-code': join(nodeImageFolder, 'machine-code'),
-    'delays.pl': join(nodeImageFolder, 'delays.pl'),
-    'disk-faults.pl': join(nodeImageFolder, 'disk-faults.pl'),
-    'slow-links.pl': join(nodeImageFolder, 'slow-links.pl'),
+    ...Object.fromEntries(helperFiles.map((name) => [name, join(nodeImageFolder, name)])),
   });
 }
 

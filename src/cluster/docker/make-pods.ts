@@ -16,7 +16,7 @@ import type { BaseImage } from './base-image.ts';
 import { dataArchiveOf, dataDirectory, hasDataDirectory } from './collect.ts';
 import { type Engine, type Engines, engineMessage, engineOf, type Labels, labelNames } from './engine.ts';
 import { imageCopies, type PodImages } from './images.ts';
-import { launched, launcherFile } from './launcher.ts';
+import { type Intercepted, launched, needsLauncher } from './launcher.ts';
 import { type ClusterNetwork, createNetwork } from './network.ts';
 import { controlOf, NodeProcess } from './node-process.ts';
 import type { NodeLife, NodeWatch } from './node-watch.ts';
@@ -56,8 +56,7 @@ interface PodsRequest {
   /** The subnet to use. Null to find a free one. */
   readonly subnet: string | null;
   readonly watch: NodeWatch;
-  /** Whether to enable disk and power faults. These require intercepting the nodes' disk system calls, which slows the nodes down. */
-  readonly hurtsDisks: boolean;
+  readonly intercepted: Intercepted;
   /** Called before each step. Throws if the cluster has been stopped. */
   readonly throwIfStopped: () => void;
   readonly linked: (node: string, link: AgentLink) => void;
@@ -119,9 +118,9 @@ export async function makePods(engines: Engines, request: PodsRequest): Promise<
       networkId: network.id,
     });
     request.linked(node, link);
-    if (request.hurtsDisks) await link.request('disk', { impairments: [] });
+    if (needsLauncher(request.intercepted)) await link.request('disk', { impairments: [] });
     const nodeOptions = {
-      isLaunched: request.hurtsDisks,
+      intercepted: request.intercepted,
       node,
       labels,
       agentId,
@@ -249,20 +248,19 @@ interface NodeOptions extends PlannedContainer {
   readonly settings: ContainerSettings;
   readonly agentId: string;
   readonly labels: Labels;
-  /** Whether to run the node's program under the launcher, which lets the agent intercept its disk system calls. */
-  readonly isLaunched: boolean;
+  readonly intercepted: Intercepted;
   /** An archive of the initial data directory. Null or absent to start with an empty directory. */
   readonly data?: NodeJS.ReadableStream | null;
 }
 
 /** Creates and starts the node's container. Resolves once the container is running, without waiting for the node to respond. */
 export async function startNodeContainer({ docker, share }: Engine, options: NodeOptions): Promise<Docker.Container> {
-  const { node, agentId, command, files, settings } = options;
+  const { node, agentId, command, files, settings, intercepted } = options;
   const { host, archives } = settings;
   try {
-    const create = options.isLaunched
-      ? await launched(docker, settings.create, command)
-      : { ...settings.create, ...(command === undefined ? {} : { Cmd: [...command] }) };
+    const { create, files: added } = needsLauncher(intercepted)
+      ? await launched(docker, settings.create, command, intercepted)
+      : { create: { ...settings.create, ...(command === undefined ? {} : { Cmd: [...command] }) }, files: {} };
     const container = await docker.createContainer({
       ...create,
       name: options.containerName,
@@ -280,8 +278,7 @@ export async function startNodeContainer({ docker, share }: Engine, options: Nod
     });
     for (const { tar, target } of archives) await container.putArchive(tar, { path: target });
     const hasData = await hasDataDirectory(container);
-    const added = options.isLaunched ? { ...files, ...(await launcherFile()) } : files;
-    await container.putArchive(archiveOf(added, hasData ? [] : [dataDirectory]), { path: '/' });
+    await container.putArchive(archiveOf({ ...files, ...added }, hasData ? [] : [dataDirectory]), { path: '/' });
     if (options.data != null) await container.putArchive(options.data, { path: '/' });
     await container.start();
     return container;

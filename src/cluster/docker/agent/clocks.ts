@@ -1,18 +1,24 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
-import { closeSync, openSync, readdirSync, readFileSync, readSync, writeSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { present } from '../../../base/assert.ts';
 import type { ClockChange } from '../../../base/conditions.ts';
 import { ChaosError } from '../../../base/errors.ts';
+import { type AbsoluteWait, absoluteWaitOf } from './absolute-waits.ts';
+import type { LauncherHelper } from './helper.ts';
 import { serialQueue } from './in-order.ts';
 import type { NodeProcesses } from './processes.ts';
 import { type ClockShift, type ClockShifts, type NodeTime, trueClocks } from './protocol.ts';
+import { systemCalls } from './system-calls.ts';
+import { isInside, isShifted, mappingOf, type PatchPart, patchOf, peek, poke, readVdso, type Vdso } from './vdso.ts';
 
 /**
  * Skews the clocks seen by the node's processes, in any programming language. Programs read the time through the vDSO, a set of functions that the
  * kernel maps into every process. The agent patches those functions with the code in `node-image/machine-code`. Programs that make the system call
- * directly and 32-bit programs still see the true time. Waits timed by the kernel are also unaffected.
+ * directly and 32-bit programs still see the true time.
+ *
+ * If the launcher has started the node, `node-image/clock-faults.pl` patches new programs and corrects waits until a point in time. Otherwise the
+ * agent polls for both: it patches new programs a little late, and can only report such waits.
  */
 export interface NodeClocks {
   /**
@@ -26,51 +32,77 @@ export interface NodeClocks {
    */
   read(): Promise<NodeTime | null>;
   /**
+   * Describes a wait until a point in time that a wrong clock has disturbed, or returns null if none was seen. Without the launcher, it also watches
+   * the node for `watchMs` milliseconds for a wait that a wrong clock would disturb.
+   */
+  uncorrectedWait(watchMs: number): Promise<string | null>;
+  /**
    * Restores the wall clocks. Monotonic clocks return to normal speed but keep their offset until the process exits, because they must never go
    * backwards.
    */
   repair(): void;
 }
 
-/** The interval in milliseconds between scans for new processes whose clocks have not been patched yet. */
+/** The interval in milliseconds between scans of a node that has no launcher. */
 const lookMs = 20;
+/** A scan for waits reads a file for each thread, so only one scan in this many includes it. A wait that hangs is seen all the same. */
+const scansPerWaitScan = 5;
 
-export function nodeClocks(processes: NodeProcesses): NodeClocks {
+export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): NodeClocks {
   const inOrder = serialQueue();
   let shifts: ClockShifts | null = null;
-  let vdso: Vdso | null = null;
+  let known: Vdso | null = null;
   let witness: Witness | null = null;
+  let disturbed: AbsoluteWait | undefined;
+  const vdso = (): Vdso => {
+    known ??= readVdso();
+    return known;
+  };
 
   /**
-   * Stops these processes, writes the clock shifts into their memory, and resumes them. Throws `clock-in-use` if a thread was stopped in the middle
-   * of a clock function, because that call would see a mix of old and new state. The agent cannot wait for it, because the engine may have frozen it.
+   * Stops the processes that `chosen` returns, writes the clock shifts into their memory, and resumes them. Throws `clock-in-use` if a thread was
+   * stopped in the middle of a clock function, because that call would see a mix of old and new state, or if a new process has escaped the stop. The
+   * agent cannot wait for the thread, because the engine may have frozen it.
    */
-  const install = async (pids: readonly number[], next: () => ClockShifts): Promise<void> => {
-    vdso ??= readVdso();
-    const functions = vdso;
-    await processes.whileHalted(pids, () => {
-      const mapped = pids.flatMap((pid) => mappingOf(pid) ?? []);
-      if (mapped.some((mapping) => isInside(functions, mapping)))
+  const install = (chosen: () => readonly number[], next: () => ClockShifts): Promise<void> => {
+    const pids = chosen();
+    return processes.whileHalted(pids, async () => {
+      if (chosen().some((pid) => !pids.includes(pid)))
+        throw new ChaosError('clock-in-use', 'the node has started a process while it was being stopped');
+      if (pids.flatMap((pid) => mappingOf(pid) ?? []).some((mapping) => isInside(vdso(), mapping)))
         throw new ChaosError('clock-in-use', 'a thread was stopped in the middle of a clock function');
       shifts = next();
-      for (const mapping of mapped) put(functions, mapping, shifts);
+      const patch = patchOf(vdso(), shifts);
+      // The helper is told first, so that it cannot write the old patch over the new one.
+      if (launcher.isStarted) await launcher.ask(`clocks ${patch.map(inWords).join(' ')}`);
+      for (const pid of chosen()) put(pid, patch);
     });
   };
 
-  const look = async (): Promise<void> => {
-    const fresh = processes.ids().filter((pid) => {
+  const unshifted = (): number[] =>
+    processes.ids().filter((pid) => {
       const mapping = mappingOf(pid);
-      return vdso !== null && mapping !== null && !isShifted(vdso, mapping);
+      return mapping !== null && !isShifted(vdso(), mapping);
     });
+
+  const absoluteWaits = (): AbsoluteWait[] => {
+    const numbers = systemCalls('/app', vdso().processor);
+    const own = processes.ids().map((pid) => `/proc/${pid}/`);
+    const threads = processes.threads().filter((thread) => own.some((folder) => thread.startsWith(folder)));
+    return threads.flatMap((thread) => absoluteWaitOf(thread, numbers) ?? []);
+  };
+
+  const look = async (scan: number): Promise<void> => {
     const current = present(shifts, 'the clocks were changed before');
-    if (fresh.length > 0) await install(fresh, () => current);
+    if (scan % scansPerWaitScan === 0) disturbed ??= absoluteWaits().find(({ clock }) => isWrong(current[clock]));
+    if (unshifted().length > 0) await install(unshifted, () => current);
   };
 
   const keepLooking = async (): Promise<void> => {
-    for (;;) {
+    for (let scan = 0; ; scan++) {
       await sleep(lookMs);
       // A process may exit while its clocks are being patched, or be using them. The next scan tries again.
-      await inOrder(look).catch(() => undefined);
+      await inOrder(() => look(scan)).catch(() => undefined);
     }
   };
 
@@ -78,8 +110,8 @@ export function nodeClocks(processes: NodeProcesses): NodeClocks {
     change: (since, change) =>
       inOrder(async () => {
         const isFirst = shifts === null;
-        await install(processes.ids(), () => changed(since, change));
-        if (isFirst) void keepLooking();
+        await install(processes.ids, () => changed(since, change));
+        if (isFirst && !launcher.isStarted) void keepLooking();
         return present(shifts, 'they were just changed');
       }),
     read: () =>
@@ -90,19 +122,43 @@ export function nodeClocks(processes: NodeProcesses): NodeClocks {
         witness ??= startWitness();
         return witness.timeBy(peek(mapping, 0, mapping.length));
       }),
+    uncorrectedWait: async (watchMs) => {
+      // This also tells before a run whether the kernel's clock functions can be patched at all.
+      vdso();
+      if (launcher.isStarted) return (await launcher.ask('clocks')) || null;
+      let seen = disturbed;
+      for (let watchedMs = 0; seen === undefined && watchedMs < watchMs; watchedMs += lookMs) {
+        [seen] = absoluteWaits();
+        await sleep(lookMs);
+      }
+      return seen?.description ?? null;
+    },
     repair: () => {
-      if (shifts === null || vdso === null) return;
+      if (shifts === null) return;
       const monotonic = changedClock(shifts.monotonic, trueNs().monotonic, 1);
       // A fast clock keeps gaining time between the reading above and the write below. Add the most it can gain to the offset, so that no process
       // sees time go backwards.
       const ahead = { ...monotonic, offsetNs: monotonic.offsetNs + Math.max(0, shifts.monotonic.gain) * repairNs };
-      for (const pid of processes.ids()) {
-        const mapping = mappingOf(pid);
-        if (mapping === null || !isShifted(vdso, mapping)) continue;
-        poke(mapping, vdso.freeAt, encoded({ wall: trueClocks.wall, monotonic: ahead }));
-      }
+      const patch = patchOf(vdso(), { wall: trueClocks.wall, monotonic: ahead });
+      const fresh = unshifted();
+      for (const pid of processes.ids()) if (!fresh.includes(pid)) put(pid, patch);
     },
   };
+}
+
+/** Writes a patch into a process, unless it has ended. */
+function put(pid: number, patch: readonly PatchPart[]): void {
+  const mapping = mappingOf(pid);
+  if (mapping === null) return;
+  for (const { at, bytes } of patch) poke(mapping, at, bytes);
+}
+
+function inWords({ at, bytes }: PatchPart): string {
+  return `${at}:${bytes.toString('hex')}`;
+}
+
+function isWrong({ offsetNs, gain }: ClockShift): boolean {
+  return offsetNs !== 0 || gain !== 0;
 }
 
 /** Upper bound on the time between reading the clock and repairing a process, in nanoseconds. */
@@ -124,177 +180,6 @@ function changed(since: ClockShifts, { rate = 1 + since.monotonic.gain, jumpMs =
 /** Returns the shift that changes a clock's rate from now on without making it jump. */
 function changedClock({ anchorNs, offsetNs, gain }: ClockShift, nowNs: number, rate: number): ClockShift {
   return { anchorNs: nowNs, offsetNs: offsetNs + (gain === 0 ? 0 : (nowNs - anchorNs) * gain), gain: rate - 1 };
-}
-
-/**
- * How to patch the vDSO on each CPU architecture. `functions` names the clock functions, in the order in which `file` lists their replacements.
- * `jump` encodes the instruction that redirects a function to its replacement.
- */
-const architectures: Readonly<Partial<Record<string, Architecture>>> = {
-  x64: {
-    file: 'clock-x86-64.bin',
-    functions: ['__vdso_clock_gettime', '__vdso_gettimeofday', '__vdso_time'],
-    jump: (distance) => {
-      const bytes = Buffer.from([0xe9, 0, 0, 0, 0]);
-      bytes.writeInt32LE(distance - bytes.length, 1);
-      return bytes;
-    },
-  },
-  arm64: {
-    file: 'clock-arm64.bin',
-    functions: ['__kernel_clock_gettime', '__kernel_gettimeofday'],
-    jump: (distance) => {
-      const bytes = Buffer.alloc(4);
-      bytes.writeUInt32LE(0x14000000 + ((distance >> 2) & 0x3ffffff));
-      return bytes;
-    },
-  },
-};
-
-interface Architecture {
-  readonly file: string;
-  readonly functions: readonly string[];
-  /** Encodes a relative jump of `distance` bytes, measured from the start of the instruction. */
-  readonly jump: (distance: number) => Buffer;
-}
-
-/** The patch for the vDSO clock functions, which are at the same offsets in every process. */
-interface Vdso {
-  readonly code: Buffer;
-  /** The offset of the unused space at the end of the vDSO, where `code` is written. */
-  readonly freeAt: number;
-  readonly jumps: readonly { readonly at: number; readonly bytes: Buffer }[];
-}
-
-/**
- * The size in bytes of the clock shifts (anchor, offset and gain for both clocks), which are stored at the start of the injected code. A table with
- * the offset of each replacement function follows them.
- */
-const shiftsLength = 48;
-
-/** Reads the vDSO from the agent's own memory, where it is unpatched. */
-function readVdso(): Vdso {
-  const architecture = architectures[process.arch];
-  const mapping = mappingOf(process.pid);
-  if (architecture === undefined || mapping === null) {
-    throw new ChaosError('no-clock-faults', `clocks cannot be changed on processors of the kind ${process.arch}`);
-  }
-  const image = peek(mapping, 0, mapping.length);
-  const code = readFileSync(`/app/machine-code/${architecture.file}`);
-  const { symbols, loadedEnd } = parseElf(image);
-  const freeAt = Math.ceil(loadedEnd / 64) * 64;
-  if (freeAt + code.length > image.length) {
-    throw new ChaosError('no-clock-faults', `the vDSO of this kernel has only ${image.length - freeAt} unused bytes`);
-  }
-  const jumps = architecture.functions.flatMap((name, place) => {
-    const at = symbols.get(name);
-    if (at === undefined) return [];
-    return [{ at, bytes: architecture.jump(freeAt + code.readUInt32LE(shiftsLength + 4 * place) - at) }];
-  });
-  if (jumps.length === 0)
-    throw new ChaosError('no-clock-faults', 'the vDSO of this kernel has no known clock function');
-  return { code, freeAt, jumps };
-}
-
-/** Parses a 64-bit ELF image. Returns its function offsets by name and the end of its loaded segments. */
-function parseElf(image: Buffer): { readonly symbols: ReadonlyMap<string, number>; readonly loadedEnd: number } {
-  const word = (at: number): number => Number(image.readBigUInt64LE(at));
-  let loadedEnd = 0;
-  let dynamicAt = 0;
-  for (let place = 0; place < image.readUInt16LE(56); place++) {
-    const header = word(32) + place * image.readUInt16LE(54);
-    if (image.readUInt32LE(header) === 1) loadedEnd = Math.max(loadedEnd, word(header + 16) + word(header + 40));
-    if (image.readUInt32LE(header) === 2) dynamicAt = word(header + 16);
-  }
-  const tags = new Map<number, number>();
-  for (let at = dynamicAt; word(at) !== 0; at += 16) tags.set(word(at), word(at + 8));
-  const [strings = 0, first = 0] = [tags.get(5), tags.get(6)];
-  const symbols = new Map<string, number>();
-  // The symbol table's length is not recorded. The string table follows it directly, so read symbols until the string table begins.
-  for (let at = first; at < strings; at += 24) {
-    const name = strings + image.readUInt32LE(at);
-    symbols.set(image.toString('latin1', name, image.indexOf(0, name)), word(at + 8));
-  }
-  return { symbols, loadedEnd };
-}
-
-/** The location of the vDSO in a process's memory. */
-interface Mapping {
-  readonly pid: number;
-  readonly start: number;
-  readonly length: number;
-}
-
-/** Finds a process's vDSO mapping. Returns null if the process has exited or is 32-bit. */
-function mappingOf(pid: number): Mapping | null {
-  try {
-    const found = /^([0-9a-f]{9,})-([0-9a-f]+) .*\[vdso\]$/m.exec(readFileSync(`/proc/${pid}/maps`, 'latin1'));
-    if (found === null) return null;
-    const start = Number.parseInt(found[1] ?? '', 16);
-    return { pid, start, length: Number.parseInt(found[2] ?? '', 16) - start };
-  } catch {
-    return null;
-  }
-}
-
-function put({ code, freeAt, jumps }: Vdso, mapping: Mapping, shifts: ClockShifts): void {
-  poke(mapping, freeAt, Buffer.concat([encoded(shifts), code.subarray(shiftsLength)]));
-  for (const { at, bytes } of jumps) poke(mapping, at, bytes);
-}
-
-function isShifted({ jumps }: Vdso, mapping: Mapping): boolean {
-  return jumps.every(({ at, bytes }) => peek(mapping, at, bytes.length).equals(bytes));
-}
-
-/**
- * Whether patching this stopped process now would overwrite code that one of its threads is executing. That code is either our replacement functions,
- * or the first bytes of a vDSO function, where the jump is written.
- */
-function isInside({ code, freeAt, jumps }: Vdso, { pid, start }: Mapping): boolean {
-  return threadAddresses(pid).some((address) => {
-    const place = address - start;
-    return (
-      (place >= freeAt && place < freeAt + code.length) ||
-      jumps.some(({ at, bytes }) => place > at && place < at + bytes.length)
-    );
-  });
-}
-
-/** Returns each thread's instruction pointer. */
-function threadAddresses(pid: number): number[] {
-  return readdirSync(`/proc/${pid}/task`).map((thread) => {
-    const fields = readFileSync(`/proc/${pid}/task/${thread}/syscall`, 'latin1').trim().split(' ');
-    return Number.parseInt(fields.at(-1) ?? '', 16);
-  });
-}
-
-function encoded({ wall, monotonic }: ClockShifts): Buffer {
-  const bytes = Buffer.alloc(shiftsLength);
-  for (const [place, { anchorNs, offsetNs, gain }] of [wall, monotonic].entries()) {
-    bytes.writeBigInt64LE(BigInt(Math.round(anchorNs)), place * 24);
-    bytes.writeBigInt64LE(BigInt(Math.round(offsetNs)), place * 24 + 8);
-    bytes.writeBigInt64LE(BigInt(Math.round(gain * 2 ** 32)), place * 24 + 16);
-  }
-  return bytes;
-}
-
-function peek({ pid, start }: Mapping, at: number, length: number): Buffer {
-  const bytes = Buffer.alloc(length);
-  withMemory(pid, 'r', (memory) => readSync(memory, bytes, 0, length, start + at));
-  return bytes;
-}
-
-function poke({ pid, start }: Mapping, at: number, bytes: Buffer): void {
-  withMemory(pid, 'r+', (memory) => writeSync(memory, bytes, 0, bytes.length, start + at));
-}
-
-function withMemory(pid: number, flags: 'r' | 'r+', use: (memory: number) => number): void {
-  const memory = openSync(`/proc/${pid}/mem`, flags);
-  try {
-    use(memory);
-  } finally {
-    closeSync(memory);
-  }
 }
 
 /** A helper process that reports the time using clock functions copied from another process. */

@@ -1,6 +1,6 @@
 import type { DiskImpairment } from '../../../base/conditions.ts';
 import type { FlippedBit } from '../../../system/observer.ts';
-import { delayInWords, type Helper, startHelper } from './helper.ts';
+import { delayInWords, type Helper } from './helper.ts';
 import type { DiskReport } from './protocol.ts';
 
 /**
@@ -23,17 +23,7 @@ export interface NodeDisk {
   report(): Promise<DiskReport>;
 }
 
-export function nodeDisk(): NodeDisk {
-  let helper: Promise<Helper> | null = null;
-  const ask = async (request: string): Promise<string> => {
-    helper ??= startHelper('disk-faults.pl', [], {
-      problem: ['no-disk-faults', 'the disk cannot be hurt'],
-      remedy: 'the kernel of the engine needs seccomp user notifications and pidfd_getfd (Linux 5.6 or later)',
-      // Without the helper, the node's disk calls would fail. Take down the pod instead, so that the run does not blame the system under test.
-      ended: () => process.exit(1),
-    });
-    return (await helper).ask(request);
-  };
+export function nodeDisk({ ask }: Helper): NodeDisk {
   return {
     impair: async (impairments) => void (await ask(['rules', ...impairments.map(ruleOf)].join(' '))),
     stopAt: async (call) => void (await ask(`stop ${call}`)),

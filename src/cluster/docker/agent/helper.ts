@@ -46,6 +46,29 @@ export async function startHelper(
   };
 }
 
+/** The helper that answers the system calls which the launcher hands over. The first request starts it, and must come before the node starts. */
+export interface LauncherHelper extends Helper {
+  readonly isStarted: boolean;
+}
+
+export function launcherHelper(): LauncherHelper {
+  let helper: Promise<Helper> | null = null;
+  return {
+    get isStarted() {
+      return helper !== null;
+    },
+    ask: async (request) => {
+      helper ??= startHelper('disk-faults.pl', [], {
+        problem: ['no-launcher', "the node's system calls cannot be intercepted"],
+        remedy: 'the kernel of the engine needs seccomp user notifications and pidfd_getfd (Linux 5.6 or later)',
+        // Without the helper, the node's calls would fail. Take down the pod instead, so that the run does not blame the system under test.
+        ended: () => process.exit(1),
+      });
+      return (await helper).ask(request);
+    },
+  };
+}
+
 /** Formats a delay for the helpers: its kind, followed by its parameters in seconds. */
 export function delayInWords(delay: Delays): string {
   const { kind, ...numbers } = delay;

@@ -14,6 +14,7 @@ import { asChaosError } from '../../../base/errors.ts';
 import { nodeClocks } from './clocks.ts';
 import { tryConnection } from './connection.ts';
 import { nodeDisk } from './disk.ts';
+import { launcherHelper } from './helper.ts';
 import { loadMeter } from './load.ts';
 import { nftVersion, packetFilter, removePacketFilter } from './packet-filter.ts';
 import { prober } from './prober.ts';
@@ -43,8 +44,9 @@ const filter = packetFilter();
 const slow = slowLinks();
 const probes = prober();
 const processes = nodeProcesses();
-const clocks = nodeClocks(processes);
-const disk = nodeDisk();
+const launcher = launcherHelper();
+const clocks = nodeClocks(processes, launcher);
+const disk = nodeDisk(launcher);
 const load = loadMeter(() => processes.threads());
 
 createInterface({ input: process.stdin })
@@ -114,6 +116,8 @@ async function answer(request: AgentRequest): Promise<AgentCalls[AgentOperation]
       return clocks.change(request.since, request.change);
     case 'time':
       return clocks.read();
+    case 'uncorrectedWait':
+      return clocks.uncorrectedWait(request.watchMs);
     case 'disk':
       await disk.impair(request.impairments);
       return null;

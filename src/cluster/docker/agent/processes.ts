@@ -19,10 +19,10 @@ export interface NodeProcesses {
   sight(): Promise<ProcessSighting | null>;
   /** The `/proc` directories of all the node's threads, such as `/proc/12/task/13`. */
   threads(): string[];
-  /** The node's process IDs. */
+  /** The IDs of the node's own processes, without those that `docker exec` has added, such as health checks. */
   ids(): number[];
   /** Calls `work` while all threads in these processes are stopped. Afterwards, resumes the processes unless they were already paused. */
-  whileHalted<T>(pids: readonly number[], work: () => T): Promise<T>;
+  whileHalted<T>(pids: readonly number[], work: () => Promise<T>): Promise<T>;
 }
 
 interface NodeProcess extends ProcessStat {
@@ -80,7 +80,14 @@ export function nodeProcesses(proc = '/proc', send: (pid: number, signal: NodeSi
         namesIn(`${proc}/${pid}/task`).map((thread) => `${proc}/${pid}/task/${thread}`),
       ),
 
-    ids: () => living(proc).map(({ pid }) => pid),
+    ids: () => {
+      const found = living(proc);
+      const main = mainProcess(found);
+      const isOwn = (process: NodeProcess | undefined): boolean =>
+        process === undefined ||
+        (process.parent === 0 ? process === main : isOwn(found.find(({ pid }) => pid === process.parent)));
+      return found.filter(isOwn).map(({ pid }) => pid);
+    },
 
     whileHalted: async (pids, work) => {
       const running = pids.filter((pid) => parseStat(readOrEmpty(`${proc}/${pid}/stat`))?.state !== 'T');
@@ -88,7 +95,7 @@ export function nodeProcesses(proc = '/proc', send: (pid: number, signal: NodeSi
         for (const pid of running) send(pid, 'SIGSTOP');
         for (const deadline = patientDeadline(effectWithinMs); ; await sleep(pollMs)) {
           const unmoved = pids.flatMap((pid) => movingThreads(`${proc}/${pid}/task`));
-          if (unmoved.length === 0) return work();
+          if (unmoved.length === 0) return await work();
           if (deadline.isOver()) throw withoutEffect('SIGSTOP', unmoved);
         }
       } finally {
@@ -98,12 +105,15 @@ export function nodeProcesses(proc = '/proc', send: (pid: number, signal: NodeSi
   };
 }
 
-/** Returns the threads in a `/proc/PID/task` directory that may still run, meaning those that are not stopped, frozen or dead. */
+/**
+ * Returns the threads in a `/proc/PID/task` directory that may still run after SIGSTOP, meaning those that are not stopped, frozen or dead. A thread
+ * in uninterruptible sleep stops before its next instruction. It is not waited for, because it may itself wait for a stopped child of `vfork`.
+ */
 function movingThreads(threads: string): NodeProcess[] {
   return namesIn(threads).flatMap((name) => {
     const stat = parseStat(readOrEmpty(`${threads}/${name}/stat`));
     const thread = { pid: Number(name), ...(stat ?? { state: 'X', parent: 0, startedTicks: '' }) };
-    return 'TtXZ'.includes(thread.state) || frozenIn(threads, thread) !== null ? [] : [thread];
+    return 'DTtXZ'.includes(thread.state) || frozenIn(threads, thread) !== null ? [] : [thread];
   });
 }
 
@@ -190,7 +200,7 @@ function stateName(letter: string): string {
   return name === undefined ? letter : `${letter} (${name})`;
 }
 
-function readOrEmpty(path: string): string {
+export function readOrEmpty(path: string): string {
   try {
     return readFileSync(path, 'utf8');
   } catch {

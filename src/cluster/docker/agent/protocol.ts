@@ -61,6 +61,11 @@ export interface AgentCalls {
   /** Returns the time according to the node's clock functions, or null if the node is not running. */
   time: { params: object; answer: NodeTime | null };
   /**
+   * Describes a wait until a point in time that a wrong clock has disturbed, such as `futex of java`. A node without the launcher is also watched for
+   * `watchMs` for a wait that a wrong clock would disturb. Returns null if none was seen.
+   */
+  uncorrectedWait: { params: { readonly watchMs: number }; answer: string | null };
+  /**
    * Replaces the disk's current impairments with the given ones. The first such request must be sent before the node starts, because it starts the
    * helper that handles the node's disk system calls.
    */
