@@ -19,7 +19,7 @@ export function systemOfCompose(path: string, text: string, environment: NodeJS.
   // of another, assume that clients talk to all that are not databases.
   const candidates = [services.filter((one) => !isNeeded(one)), services.filter(({ isStore }) => !isStore)];
   const serving = candidates.find((some) => some.length > 0) ?? services;
-  const dependencies = services.filter((service) => !serving.includes(service)).flatMap(({ nodes }) => nodes);
+  const dependencies = services.filter((service) => !serving.includes(service));
   const port = serving.find((service) => service.port !== null)?.port ?? null;
   const health = serving.find(({ healthPath }) => healthPath !== null)?.healthPath ?? null;
   return `import { defineSystem } from 'raft-chaos';
@@ -28,7 +28,7 @@ export function systemOfCompose(path: string, text: string, environment: NodeJS.
 export default defineSystem({
   name: ${quoted(name.replace(/[^a-z\d]+/g, '-').replace(/^-|-$/g, '') || 'services')},
   image: { compose: ${quoted(name)}, services: ${listOf(services.flatMap(({ nodes }) => nodes))} },
-${dependencies.length === 0 ? '' : `  // No client talks to these. Faults cut them off from the services that need them.\n  dependencies: ${listOf(dependencies)},\n`}
+${dependenciesField(dependencies)}
   // The port inside the containers${port === null ? '. The file does not name it, so correct it if it is another' : ''}.
   port: ${port ?? 8080},
 ${health === null ? '' : `  ready: { node: (node) => node.get(${quoted(health)}) },\n`}
@@ -45,6 +45,17 @@ ${health === null ? '' : `  ready: { node: (node) => node.get(${quoted(health)})
 `;
 }
 
+/** The source of the `dependencies` field, or an empty string if there are none. */
+function dependenciesField(services: readonly ComposeService[]): string {
+  if (services.length === 0) return '';
+  const entries = services.flatMap(({ nodes, isDurable }) =>
+    nodes.map((node) => `    ${quoted(node)}: ${isDurable ? "{ survives: ['kill'] }" : '{}'},\n`),
+  );
+  return `  // No client talks to these; remove those that your clients do talk to. Faults cut them off from the services that need them.
+  // Faults kill only those with \`survives: ['kill']\`, which must then keep all that they acknowledged.
+  dependencies: {\n${entries.join('')}  },\n`;
+}
+
 interface ComposeService {
   readonly name: string;
   /** The node names for this service's containers. */
@@ -53,6 +64,8 @@ interface ComposeService {
   readonly needs: readonly string[];
   /** Whether its name or its image is that of a database or a queue. Many files have no `depends_on`. */
   readonly isStore: boolean;
+  /** Whether it is an SQL database with its default settings and with its data on a disk. Such a database keeps its commits when it is killed. */
+  readonly isDurable: boolean;
   readonly port: number | null;
   readonly healthPath: string | null;
 }
@@ -92,6 +105,8 @@ function composeProject(path: string, text: string, environment: NodeJS.ProcessE
 const storeName =
   /(^|\/)(db|database|cache|postgres(ql)?|mysql|mariadb|mongo(db)?|redis|valkey|memcached|rabbitmq|kafka|nats)([:@]|$)/;
 
+const sqlImage = /(^|\/)(postgres(ql)?|mysql|mariadb)([:@]|$)/;
+
 function serviceOf(name: string, fields: Fields): ComposeService {
   const { image, environment = {}, deploy, scale, depends_on, ports, expose, healthcheck } = fields;
   const hosts = [...JSON.stringify(environment).matchAll(/:\/\/(?:[^@/"]*@)?([\w.-]+)/g)].map(([, host = '']) => host);
@@ -107,6 +122,7 @@ function serviceOf(name: string, fields: Fields): ComposeService {
     nodes: count > 1 ? Array.from({ length: count }, (_, place) => `${name}-${place + 1}`) : [name],
     needs: [...(isRecord(depends_on) ? Object.keys(depends_on) : listed(depends_on).map(String)), ...hosts],
     isStore: storeName.test(name) || storeName.test(String(image)),
+    isDurable: sqlImage.test(String(image)) && !('command' in fields) && !JSON.stringify(fields).includes('tmpfs'),
     port,
     healthPath: health === null ? null : (health[2] ?? '/'),
   };

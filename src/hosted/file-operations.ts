@@ -408,7 +408,8 @@ function argumentError(code: string, message: string): TypeError {
 function isDirectoryError(path: string): Error {
   const info = { code: 'EISDIR', message: 'is a directory', path, syscall: 'rm', errno: 21 };
   const error = new Error(`Path is a directory: rm returned EISDIR (is a directory) ${path}`);
-  return Object.assign(error, { name: 'SystemError', code: 'ERR_FS_EISDIR', info, errno: 21, syscall: 'rm', path });
+  Object.defineProperty(error, 'name', { value: 'SystemError', writable: true, configurable: true });
+  return Object.assign(error, { code: 'ERR_FS_EISDIR', info, errno: 21, syscall: 'rm', path });
 }
 
 function descriptor(fd: unknown): number {

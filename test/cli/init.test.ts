@@ -47,7 +47,7 @@ it('writes the system of a compose file, with all that the file tells', async ()
     expect(system).toMatchObject({
       name: 'shop',
       image: { compose: 'shop', services: ['orders-1', 'orders-2', 'orders-3', 'db'] },
-      dependencies: { db: {} },
+      dependencies: { db: { survives: ['kill'] } },
       port: 3000,
     });
     expect(readFileSync(join(directory, 'system.ts'), 'utf8')).toContain("node.get('/health')");
@@ -55,12 +55,30 @@ it('writes the system of a compose file, with all that the file tells', async ()
 });
 
 it.each([
-  ['its name', 'api: { build: . }, db: { build: ./db }', "dependencies: ['db']"],
-  ['its image', 'api: { image: shop/redis-api }, store: { image: "bitnami/redis:7" }', "dependencies: ['store']"],
-  ['a URL', 'api: { environment: ["MAIL=smtp://me:pw@mail:25"] }, mail: { build: . }', "dependencies: ['mail']"],
+  ['its name', 'api: { build: . }, db: { build: ./db }', "dependencies: {\n    'db': {},\n  }"],
+  [
+    'its image',
+    'api: { image: shop/redis-api }, store: { image: "bitnami/redis:7" }',
+    "dependencies: {\n    'store': {},\n  }",
+  ],
+  [
+    'a URL',
+    'api: { environment: ["MAIL=smtp://me:pw@mail:25"] }, mail: { build: . }',
+    "dependencies: {\n    'mail': {},\n  }",
+  ],
   ['nothing, if all are databases', 'a: { image: redis }, b: { image: redis }', "['a', 'b'] },\n\n  // The port"],
 ])('without depends_on, knows a dependency by %s', (_by, services, written) => {
   expect(systemOfCompose('compose.yaml', `services: { ${services} }`, {})).toContain(written);
+});
+
+it.each([
+  ['keeps its data in memory', 'image: postgres, tmpfs: /var/lib/postgresql/data'],
+  ['has settings of its own', 'image: postgres, command: -c fsync=off'],
+  ['is not durable by default', 'image: redis'],
+])('does not let faults kill a database that %s', (_why, fields) => {
+  expect(systemOfCompose('compose.yaml', `services: { api: { build: . }, db: { ${fields} } }`, {})).toContain(
+    "'db': {},",
+  );
 });
 
 it('names what is wrong with a compose file, and writes nothing', async () => {
