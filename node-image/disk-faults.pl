@@ -6,6 +6,8 @@
 # Standard input, one request a line, which is answered with one line:
 #   rules RULE ...  replaces all rules: `full`; `error:RATIO:KINDS`; `slow:KINDS:DELAY`, with a DELAY as in delays.pl. KINDS are joined by `+`.
 #   stop NUMBER     lets the calls wait from this one on, counted from 1. 0 lets all pass again.
+#   halt            lets all calls wait from now on, because the power is about to go.
+#   rest            undoes all faults, and lets calls pass unrecorded until the next `rules`.
 #   lose            after the end of the node: undoes all writes that were not synced, but may leave some sectors of one.
 #   flip SHARE BIT  flips a bit in the file to which the node has written most. A share of 0 is its start, 1 its end. Prints the byte and the path.
 #   flip-back BYTE BIT PATH
@@ -32,11 +34,11 @@ my %named = (truncate => 0, rename => 1, renameat => 3, renameat2 => 3, unlink =
 my %count = map { $_ => 0 } my @counted = qw(operations enospc eio slowed slowed_s sound_syncs sound_syncs_s lost torn refused_in_life);
 # The files with writes that were not synced, by device and inode. Each write is [place, length, the bytes that it replaced, the size of the file before].
 my %files;
-# The files to which the node has written, by device and inode: [handle, bytes written]. The handle reaches the file also when the node does not run.
+# The files to which the node has written, by device and inode: [handle, number of writes]. The handle reaches the file also when the node does not run.
 my %written;
-# The handles of files with flipped bits, by what `flip` has printed, and the bit. The node may have restarted before a bit is flipped back.
+# The flipped bits, by the bit and what `flip` has printed: [handle, byte, bit, the place of the bytes around it, these bytes].
 my %flipped;
-my ($listener, $program, $disk, @rules, @late, @stopped, $left, $stopped_at);
+my ($listener, $program, $program_end, $disk, @rules, @late, @stopped, $left, $stopped_at, $rests);
 $| = 1;
 
 sub slurp { open my $file, '<', shift or return ''; local $/; return <$file> // '' }
@@ -50,23 +52,28 @@ sub memory {
   return $bytes;
 }
 
+# Returns a handle that becomes readable when the process ends, and a copy of one of its descriptors.
+sub descriptor_of {
+  my ($process, $number) = @_;
+  my $opened = system_call('pidfd_open', $process + 0, 0);
+  $opened >= 0 && open my $end, '<&=', $opened or die "pidfd_open: $!\n";
+  my $taken = system_call('pidfd_getfd', $opened, $number + 0, 0);
+  $taken >= 0 && open my $copy, '<&=', $taken or die "pidfd_getfd: $!\n";
+  return ($end, $copy);
+}
+
 # Takes the listener from a launcher that waits. It is a descriptor of that process until it becomes the node's program.
 sub find_listener {
   for my $process (grep { (readlink "$_/exe" // '') eq '/raft-chaos-launch' } glob '/proc/[0-9]*') {
     my ($link) = grep { (readlink // '') =~ /seccomp/ } glob "$process/fd/*" or next;
     ($program) = $process =~ /(\d+)/;
-    my $handle = system_call('pidfd_open', $program + 0, 0);
-    my $taken = system_call('pidfd_getfd', $handle, ($link =~ /(\d+)$/)[0] + 0, 0);
-    system_call('close', $handle);
-    die "the launcher's listener: $!\n" if $taken < 0;
-    open $listener, '+<&=', $taken or die "the launcher's listener: $!\n";
+    eval { ($program_end, $listener) = descriptor_of($program, $link =~ /(\d+)$/) } or do { next if $!{ESRCH} || $!{EBADF}; die $@ };
     $count{refused_in_life} = 0;
     ($left, $stopped_at) = ();
     # After an upgrade the node has another container, with copies of its files.
     my $root = (stat "/proc/$program/root/")[0];
     %files = %written = () if $root != ($disk // $root);
     $disk = $root;
-    @late = @stopped = ();
     return;
   }
 }
@@ -76,14 +83,12 @@ sub answer { my ($id, $error, $goes_on) = @_; my $answer = pack 'Qqll', $id, 0, 
 
 sub arrived {
   my $request = "\0" x 80;
-  if (!ioctl $listener, 0xC0502100, $request) {
-    # A call may have ended while it was on its way. If the whole program has, the next launcher is looked for.
-    undef $listener if slurp("/proc/$program/stat") !~ /\) [^ZX]/;
-    return;
-  }
+  # A call may have ended while it was on its way.
+  ioctl $listener, 0xC0502100, $request or return;
   my ($id, $thread, undef, $number, undef, undef, @arguments) = unpack 'QLLlLQQ6', $request;
   my $call = name_of_call($number);
   my $kind = $kinds{$call} or return clock_call($id, $thread, $call, \@arguments);
+  return answer($id, 0, 1) if $rests;
   my ($path, $link);
   if (defined $named{$call}) { ($path) = memory($thread, $arguments[$named{$call}], 4096) =~ /^([^\0]*)/; $path = "/$path" if $path !~ m{^/} }
   elsif ($call eq 'sync' || $call eq 'syncfs') { $path = '/' }
@@ -92,7 +97,7 @@ sub arrived {
   return answer($id, 0, 1) if !defined $path || $path =~ $no_disk;
 
   $count{operations}++;
-  $stopped_at = "$kind of $path" if $left && --$left == 0;
+  $stopped_at //= "$kind of $path" if $left && --$left == 0;
   if (defined $stopped_at) { push @stopped, $id; return }
 
   my $write = $kind eq 'write' || $call eq 'ftruncate' ? change_of($thread, $link, $call, \@arguments) : undef;
@@ -147,17 +152,17 @@ sub change_of {
   $at = $arguments->[3] if $call eq 'pwrite64' || $call eq 'pwritev' || $call eq 'pwritev2' && $arguments->[3] != ~0;
   $at = $size if $flags & O_APPEND && $kinds{$call} eq 'write' && $call ne 'fallocate';
   my $synced = $flags & O_DSYNC || $call eq 'pwritev2' && $arguments->[5] & 6;    # RWF_DSYNC and RWF_SYNC
-  return { file => "$found[0]:$found[1]", at => $at, length => $length, size => $size, synced => $synced, cut => $call eq 'ftruncate' };
+  return { file => "$found[0]:$found[1]", at => $at, length => $length, size => $size, synced => $synced, cut => $call eq 'ftruncate', allots => $call eq 'fallocate' };
 }
 
 sub keep {
   my ($write, $link) = @_;
   my ($at, $length, $size) = @$write{qw(at length size)};
+  my $written = $written{$write->{file}} // do { sysopen my $handle, $link, O_RDWR or return; $written{$write->{file}} = [$handle, 0] };
+  $written->[1]++ unless $write->{cut} || $write->{allots};
   # A write that is synced itself makes the whole file durable here, which a disk may do. So nothing durable is ever taken back.
   return delete $files{$write->{file}} if $write->{synced};
-  my $file = $files{$write->{file}} //= do { sysopen my $handle, $link, O_RDWR or return; { handle => $handle, writes => [] } };
-  my $written = $written{$write->{file}} //= [$file->{handle}, 0];
-  $written->[1] += $length;
+  my $file = $files{$write->{file}} //= { handle => $written->[0], writes => [] };
   my $replaced = '';
   my $end = $write->{cut} || $at + $length > $size ? $size : $at + $length;
   if ($end > $at) { sysseek $file->{handle}, $at, 0; sysread $file->{handle}, $replaced, $end - $at }
@@ -170,6 +175,8 @@ sub sync_now {
   if ($call eq 'sync' || $call eq 'syncfs') { %files = (); return (0, 1) }
   my @found = stat $link;
   if ($call eq 'msync' || !-f _) { delete $files{"$found[0]:$found[1]"} if @found; return (0, 1) }
+  # A power cut would take nothing from this file. After a crash PostgreSQL syncs a thousand such files, and each sync makes the real disk wait.
+  return (0, 0) unless $files{"$found[0]:$found[1]"};
   sysopen my $file, $link, O_RDONLY or return (0, 1);
   return ($! + 0, 0) if system_call($call, fileno $file) != 0;
   delete $files{"$found[0]:$found[1]"};
@@ -206,25 +213,47 @@ sub flip {
   syswrite $handle, chr(ord($old) ^ 1 << $bit);
 }
 
+sub bytes_at { my ($handle, $at, $length) = @_; sysseek $handle, $at, 0; sysread($handle, my $bytes, $length); return $bytes // '' }
+
+# The size of a file without the zeros at its end. Databases allocate their logs in advance.
+sub used_size {
+  my $handle = shift;
+  for (my $at = int((-s $handle) / 65536) * 65536; $at >= 0; $at -= 65536) {
+    return $at + $+[0] if bytes_at($handle, $at, 65536) =~ /^.*[^\0]/s;
+  }
+  return 0;
+}
+
+# Flips a bit back, unless the node has written something else to its place. That would be new damage, which nothing would undo.
+sub flip_back {
+  my ($handle, $byte, $bit, $from, $around) = @{delete $flipped{+shift} // return};
+  flip($handle, $byte, $bit) if bytes_at($handle, $from, length $around) eq $around;
+}
+
 sub asked {
   my ($request, @words) = split ' ', shift;
   return print clocks_asked(@words), "\n" if $request eq 'clocks';
   if ($request eq 'flip') {
     # A file without a name was deleted.
     my ($most) = sort { $b->[1] <=> $a->[1] } grep { (stat $_->[0])[3] && -s _ } values %written;
-    my $byte = $most ? int($words[0] * ((-s $most->[0]) - 1)) : 0;
-    my $place = $most ? "$byte " . name_of($most->[0]) : '';
-    if ($most) { flip($most->[0], $byte, $words[1]); $flipped{"$words[1] $place"} = $most->[0] }
-    print "$place\n";
-    return;
+    my $size = $most && used_size($most->[0]) or return print "\n";
+    my ($handle, $byte, $bit) = ($most->[0], int($words[0] * ($size - 1)), $words[1]);
+    my ($place, $from) = ("$byte " . name_of($handle), $byte < 16 ? 0 : $byte - 16);
+    flip($handle, $byte, $bit);
+    $flipped{"$bit $place"} = [$handle, $byte, $bit, $from, bytes_at($handle, $from, $byte + 16 < $size ? 32 : $size - $from)];
+    return print "$place\n";
   }
-  if ($request eq 'flip-back') {
-    my ($byte, $bit, @path) = @words;
-    my $handle = delete $flipped{"$bit $byte @path"};
-    flip($handle, $byte, $bit) if $handle;
+  if ($request eq 'flip-back') { my ($byte, $bit, @path) = @words; flip_back("$bit $byte @path") }
+  if ($request eq 'rest') {
+    flip_back($_) for keys %flipped;
+    $_->[1]->() for splice @late;
+    answer($_, 0, 1) for splice @stopped;
+    %count = map { $_ => 0 } @counted;
+    ($rests, $left, $stopped_at, @rules, %files, %written) = (1);
   }
-  if ($request eq 'rules') {
-    @rules = @words;
+  elsif ($request eq 'halt') { $stopped_at //= 'the end of the power' }
+  elsif ($request eq 'rules') {
+    ($rests, @rules) = (0, @words);
     # Delayed calls are due as soon as the disk is no longer slow, so that the fault does not outlast its healing.
     unless (grep { /^slow:/ } @rules) { $_->[0] = 0 for @late }
   }
@@ -233,6 +262,10 @@ sub asked {
   print join(' ', $request eq 'counts' ? (@count{@counted}, $stopped_at // '') : 'done'), "\n";
 }
 
+# A kernel that lacks something must be known before the node starts, whose launcher could only end without a word.
+my ($is_available, $notification) = (2, pack 'L', 0x7fc00000);
+system_call('seccomp', $is_available, 0, $notification) == 0 or die "seccomp user notifications: $!\n";
+descriptor_of($$, 0);
 print "ready\n";
 my $typed = '';
 while (1) {
@@ -240,7 +273,7 @@ while (1) {
   my @due = grep { $_->[0] <= time } @late;
   if (@due) { my %is_due = map { $_ => 1 } @due; @late = grep { !$is_due{$_} } @late; $_->[1]->() for @due }
   my $ready = '';
-  vec($ready, fileno $_, 1) = 1 for \*STDIN, stops(), defined $listener ? $listener : ();
+  vec($ready, fileno $_, 1) = 1 for \*STDIN, stops(), defined $listener ? ($listener, $program_end) : ();
   my $wait = defined $listener ? undef : 0.01;
   for (@late) { my $left = $_->[0] - time; $left = 0 if $left < 0; $wait = $left if !defined $wait || $left < $wait }
   select($ready, undef, undef, $wait) > 0 or next;
@@ -249,5 +282,8 @@ while (1) {
     asked($1) while $typed =~ s/^(.*)\n//;
   }
   threads_stopped() if vec $ready, fileno stops(), 1;
-  arrived() if defined $listener && vec $ready, fileno $listener, 1;
+  next if !defined $listener;
+  # The listener itself does not show the end of the program while a child that nobody has waited for is left, except on the latest kernels.
+  if (vec $ready, fileno $program_end, 1) { undef $listener; @late = @stopped = () }
+  elsif (vec $ready, fileno $listener, 1) { arrived() }
 }

@@ -25,7 +25,7 @@ export default defineSystem({
   },
   version: async (node) => (await node.post<Status>('/v3/maintenance/status', {})).version,
   keep: /\.snap$/,
-  clients: { register: registerClient },
+  clients: { register: registerClient, set: setClient },
 });
 
 interface Status {
@@ -50,6 +50,18 @@ function registerClient(node: TestedNode, { options }: ClusterPlan) {
       const compare = [{ key: encode(key), target: 'VALUE', value: encode(from) }];
       const success = [{ requestPut: { key: encode(key), value: encode(to) } }];
       return (await node.post<{ succeeded?: boolean }>('/v3/kv/txn', { compare, success })).succeeded === true;
+    },
+  };
+}
+
+/** Each element is a key of its own. `0` is the character after `/`, so the range has all keys of one set. */
+function setClient(node: TestedNode) {
+  return {
+    add: (set: string, element: number) => node.post('/v3/kv/put', { key: encode(`${set}/${element}`) }),
+    read: async (set: string) => {
+      const range = { key: encode(`${set}/`), range_end: encode(`${set}0`) };
+      const { kvs = [] } = await node.post<{ kvs?: { key: string }[] }>('/v3/kv/range', range);
+      return kvs.map(({ key }) => Number(Buffer.from(key, 'base64').toString().split('/').at(-1)));
     },
   };
 }

@@ -3,13 +3,13 @@ import { defineSystem, type TestedNode } from 'raft-chaos';
 
 /**
  * Starts Redis and Sentinel on one node. The first node is the primary until Sentinel elects another one. Both programs rewrite their
- * configuration files, so these are only created at the first start.
+ * configuration files, so these are only created at the first start. If Redis ends, Sentinel is ended too, so that the node can be started again.
  */
 const start = (self: string, primary: string, quorum: number, appendfsync = 'everysec') => `[ -f /data/redis.conf ] || {
   printf 'port 26379\\nprotected-mode no\\nsentinel monitor main ${primary} 6379 ${quorum}
 sentinel down-after-milliseconds main 1000\\nsentinel failover-timeout main 3000\\n' > /data/sentinel.conf
   printf 'protected-mode no\\ndir /data\\nappendonly yes\\nappendfsync ${appendfsync}\\n${self === primary ? '' : `replicaof ${primary} 6379\\n`}' > /data/redis.conf; }
-redis-server /data/redis.conf & exec redis-server /data/sentinel.conf --sentinel`;
+{ redis-server /data/redis.conf; kill $$; } & exec redis-server /data/sentinel.conf --sentinel`;
 
 /** Without a listener, ioredis would also print the errors that its methods already reject with. */
 const ignore = () => undefined;

@@ -124,9 +124,9 @@ export interface PowerFaults {
   /**
    * Cuts the power just before the node's nth write, sync, rename or file removal from now, where n is `call` (one-based). Resolves to a description
    * of that call, such as `fdatasync of /data/log`. If the node makes fewer calls within `patienceMs`, cuts the power at that deadline and resolves
-   * to null.
+   * to null. The nodes in `others` lose their power at the same moment.
    */
-  cutBefore(node: string, call: number, patienceMs: number): Promise<string | null>;
+  cutBefore(node: string, call: number, patienceMs: number, others?: readonly string[]): Promise<string | null>;
 }
 
 /** Injects disk faults. An exit caused by a disk error does not count as a crash. */

@@ -1,3 +1,4 @@
+import { recordOf } from '../base/value-checks.ts';
 import { type AskedLoad, withEnough } from '../checker/amount.ts';
 import { checkCrashes } from '../checker/crashes.ts';
 import { checkDriverErrors } from '../checker/driver-errors.ts';
@@ -11,7 +12,7 @@ import { checkedTraces, checkProtocol } from '../checker/protocol.ts';
 import { checkRecovery } from '../checker/recovery.ts';
 import { type CheckerResult, counted, type Results } from '../checker/verdict.ts';
 import type { Operation } from '../history/operation.ts';
-import { isModule } from '../nemesis/spec.ts';
+import { faultsAsked, isModule } from '../nemesis/spec.ts';
 import { workloadOf } from '../workload/workloads.ts';
 import { toleranceOf } from './machine-watch.ts';
 import { checkersOf } from './named-checkers.ts';
@@ -80,9 +81,24 @@ function logsOf(history: readonly Operation[]): Readonly<Record<string, () => Ch
   return found === undefined ? {} : { logs: () => judgeLogs(found.value as NodeLogsValue) };
 }
 
-/** Checks that the requested faults happened. A run without them proves nothing, even if it has no anomalies. */
+/**
+ * Checks that the requested faults happened. A run without them proves nothing, even if it has no anomalies. If a number of faults was requested,
+ * each must have happened, and at the requested moment.
+ */
 function checkFaultsHappened(options: RunOptions, history: readonly Operation[]): CheckerResult {
   const count = faultsOf(history).length;
+  const asked = options.script === null ? faultsAsked(options.nemeses) : null;
+  const missed = history.filter(
+    ({ process, value }) => process === 'nemesis' && recordOf(recordOf(value)['observed'])['stoppedAt'] === null,
+  ).length;
+  if (asked !== null && count < asked) {
+    const reason = `only ${count} of ${counted(asked, 'fault')} came, because time ran out or the nodes took no writes`;
+    return { valid: 'unknown', reason, anomalies: [] };
+  }
+  if (asked !== null && missed > 0) {
+    const reason = `${missed} of ${counted(asked, 'crash point')} did not come in time, because the node made too few calls to its disk`;
+    return { valid: 'unknown', reason, anomalies: [] };
+  }
   if (count > 0)
     return {
       valid: true,

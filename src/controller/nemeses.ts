@@ -8,6 +8,7 @@ import {
   type FaultPorts,
   nemesisRounds,
   type RunningNemesis,
+  type WriteWatch,
   workingTimes,
 } from '../nemesis/rounds.ts';
 import { createNemesis, isInjectable, targetFromStart } from '../nemesis/spec.ts';
@@ -43,15 +44,16 @@ export function lateNodes({ options, plan = options.script?.faults, cluster }: F
 
 /** Starts the nemeses that inject a run's faults. `originNs` is the time at which the history begins. */
 export function startedNemeses(
-  context: FaultContext & { readonly trial: FailoverTrial | undefined },
+  context: FaultContext & { readonly trial: FailoverTrial | undefined; readonly writes: WriteWatch },
   random: Random,
   originNs: number,
 ): readonly RunningNemesis[] {
-  const { options, plan = options.script?.faults, cluster, trial } = context;
+  const { options, plan = options.script?.faults, cluster, trial, writes } = context;
   const ports: FaultPorts = {
     cluster,
     record: (operation) => context.record({ process: 'nemesis', ...operation }),
     trial,
+    writes,
   };
   if (plan !== undefined) return [plannedFaults(plan, ports, originNs)];
   const nemeses = options.nemeses.map((spec, place) => {

@@ -7,7 +7,8 @@ import { firstOperations } from '../checker/healthy-windows.ts';
 import { connectionsSeen, notTried } from '../checker/never-hit.ts';
 import { type Cluster, type ClusterFacts, servingNodes } from '../cluster/cluster.ts';
 import type { NewOperation } from '../history/operation.ts';
-import type { FailoverTrial } from '../nemesis/rounds.ts';
+import type { FailoverTrial, WriteWatch } from '../nemesis/rounds.ts';
+import { faultsAsked } from '../nemesis/spec.ts';
 import { isProject } from '../system/definition.ts';
 import { type Client, startingPrograms, TestedNode } from '../system/tested-node.ts';
 import { finishWorkload } from '../workload/final-reads.ts';
@@ -25,6 +26,7 @@ import { hasUntestedClients } from './own-system.ts';
 import { awaitRecovery, requireWorkingClients } from './recovery.ts';
 import { watchRoles } from './role-watch.ts';
 import { wholeEnding } from './script.ts';
+import { writeWatch } from './write-watch.ts';
 
 export interface RunContext extends FaultContext {
   /** The random number generator for clients and nemeses. By default it is seeded from the options. */
@@ -44,6 +46,7 @@ interface TriedContext extends RunContext {
    * passed. Undefined for the built-in Raft node and for systems that promise no failover time.
    */
   readonly trial: FailoverTrial | undefined;
+  readonly writes: WriteWatch;
 }
 
 export type Phase =
@@ -69,13 +72,15 @@ export async function executeRun(given: RunContext): Promise<void> {
   const { options, cluster, interrupt, enter, random = seekableRandom(options.seed) } = given;
   const failoverMs = options.foreign?.failoverMs ?? null;
   const trial = failoverMs === null ? undefined : failoverTrial(cluster.clock, failoverMs);
+  const nodes = servingNodes(cluster);
+  const writes = writeWatch(nodes, options.recoveryTimeoutMs);
   const record: RecordOperation = (operation) => {
     trial?.take(operation);
+    writes.take(operation);
     given.record(operation);
   };
-  const context: TriedContext = { ...given, record, trial };
+  const context: TriedContext = { ...given, record, trial, writes };
   const { clock } = cluster;
-  const nodes = servingNodes(cluster);
   const workload = workloadOf(options);
   const workloadRandom = random.fork('workload');
   let hasFailed = false;
@@ -198,7 +203,9 @@ async function loadAndHurt(
   const nemeses = startedNemeses(context, random, originNs);
   const faultsOver = nemeses.map((nemesis) => nemesis.run());
   try {
-    await mainPhase(cluster.clock, options.timeLimitMs, interrupt, isCutOff, Promise.all(faultsOver), failed);
+    // Nemeses keep to the time limit by themselves. If they count their faults, the run does not go on after the last one.
+    const leastMs = script === null && faultsAsked(options.nemeses) !== null ? 0 : options.timeLimitMs;
+    await mainPhase(cluster.clock, leastMs, interrupt, isCutOff, Promise.all(faultsOver), failed);
     if (isCutOff) return;
     enter('healing');
     for (const nemesis of nemeses) nemesis.stop();

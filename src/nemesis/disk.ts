@@ -153,7 +153,13 @@ function refusal(fault: 'full' | 'eio', then: DiskCounters, now: DiskCounters, w
   };
 }
 
-/** Creates a fault that kills nodes and flips one bit in each node's log. A node must refuse to start until the bit is flipped back. */
+/** Matches what programs print when they find a damaged file. */
+const damageWords = /cannot start|corrupt|checksum|\bcrc\b|bad file format/i;
+
+/**
+ * Creates a fault that kills nodes and flips one bit in each node's log. A node may refuse to start until the bit is flipped back. The fault counts
+ * as effective if a node's last output mentions damage.
+ */
 function flipped(nodes: readonly string[], flips: readonly Flip[], cluster: Cluster): Fault {
   const disks = present(cluster.disks, 'only what can be injected is aimed');
   return {
@@ -176,14 +182,16 @@ function flipped(nodes: readonly string[], flips: readonly Flip[], cluster: Clus
       const seen = await Promise.all(
         nodes.map(async (node) => ({
           ...(await cluster.observe(node)),
-          words: (await cluster.lastWords(node)).slice(0, 200),
+          words: await cluster.lastWords(node),
         })),
       );
       for (const place of nodes.keys()) await disks.mend(`${name} ${place}`);
       await Promise.all(nodes.map((node) => cluster.restart(node)));
       return {
-        evidence: seen.map(({ detail, words }, at) => `${nodes[at]}: process ${detail}, last words: ${words}`),
-        effective: seen.some(({ state, words }) => state === 'dead' && words.includes('cannot start')),
+        evidence: seen.map(
+          ({ detail, words }, at) => `${nodes[at]}: process ${detail}, last words: ${words.slice(0, 200)}`,
+        ),
+        effective: seen.some(({ words }) => damageWords.test(words)),
         observed: { states: seen.map(({ state }) => state) },
       };
     },

@@ -30,11 +30,14 @@ export interface Repetition {
    * The event that triggers each fault. Absent if faults start at random times.
    *
    * - `election`: a fault starts shortly after the previous one ends. It lasts until another node becomes leader, or at most `forMs`.
+   * - `write`: a fault starts as soon as every node has acknowledged a write since the previous one.
    * - A kind of step, such as `snapshot`: a fault starts when a node takes that step. That node is the first one chosen as a target.
    *
    * When `at` is set, faults have no fixed interval, and `everyMs` is simply set to `forMs`.
    */
-  readonly at?: 'election' | StepKind;
+  readonly at?: 'election' | 'write' | StepKind;
+  /** The number of faults after which the nemesis is finished. Absent if it works until the time limit. */
+  readonly times?: number;
 }
 
 /**

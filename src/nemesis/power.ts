@@ -30,8 +30,10 @@ export const power: NemesisKind = {
   draw: drawTarget,
 };
 
-/** How long to wait for a node to reach the disk call that triggers the power cut, in milliseconds. */
-const callWithinMs = 3000;
+/** How long to wait for a node to make this number of disk calls, in milliseconds. */
+function callWithinMs(call: number): number {
+  return 3000 + 100 * (call - 1);
+}
 
 /**
  * Creates a fault that cuts power to all of `nodes` simultaneously. If `call` is set, the cut happens just before the first listed node makes its
@@ -39,11 +41,11 @@ const callWithinMs = 3000;
  */
 function faultOf(nodes: readonly string[], call: number | null, cluster: Cluster): Fault {
   const faults = present(cluster.power, 'only what can be injected is aimed');
-  const [first] = nodes;
+  const [first, ...others] = nodes;
   let stoppedAt: Promise<string | null> | null = null;
   const end = async (node: string): Promise<void> => {
     if (call !== null && first !== undefined) {
-      stoppedAt ??= faults.cutBefore(first, call, callWithinMs);
+      stoppedAt ??= faults.cutBefore(first, call, callWithinMs(call), others);
       await stoppedAt;
     }
     await faults.cut(node);
@@ -53,10 +55,21 @@ function faultOf(nodes: readonly string[], call: number | null, cluster: Cluster
     return `${node}: its disk has lost ${lostWrites} unsynced writes so far, and torn ${tornWrites}`;
   };
   const moment = async (): Promise<readonly string[]> => {
-    if (stoppedAt === null) return [];
+    if (stoppedAt === null || call === null) return [];
     const what = await stoppedAt;
-    const early = `${first}: made fewer than ${call} calls to its disk, so its power was cut after ${callWithinMs} ms`;
+    const early = `${first}: made fewer than ${call} calls to its disk, so its power was cut after ${callWithinMs(call)} ms`;
     return [what === null ? early : `${first}: its power was cut before call ${call} to its disk, ${what}`];
   };
-  return outage(nodes, cluster, end, async (hit) => [...(await moment()), ...(await Promise.all(hit.map(lost)))]);
+  const fault = outage(nodes, cluster, end, async (hit) => [
+    ...(await moment()),
+    ...(await Promise.all(hit.map(lost))),
+  ]);
+  if (call === null) return fault;
+  return {
+    ...fault,
+    inject: async (name) => {
+      const seen = await fault.inject(name);
+      return { ...seen, observed: { ...seen.observed, stoppedAt: await stoppedAt } };
+    },
+  };
 }

@@ -1,3 +1,4 @@
+import { present } from '../base/assert.ts';
 import { type CancellableSleep, cancellableSleep } from '../base/clock.ts';
 import type { Random } from '../base/random.ts';
 import { type Cluster, servingNodes } from '../cluster/cluster.ts';
@@ -13,6 +14,16 @@ export interface FaultPorts {
   readonly record: (operation: Pick<Operation, 'type' | 'f' | 'value'>) => void;
   /** The test of the run's first failover, or undefined if the run has no such test. */
   readonly trial?: FailoverTrial | undefined;
+  /** Needed by nemeses with `every=write`. */
+  readonly writes?: WriteWatch;
+}
+
+/** Tells whether the cluster takes writes again after a fault. */
+export interface WriteWatch {
+  /** The maximum time to wait for that, in milliseconds. */
+  readonly patienceMs: number;
+  /** Whether every node that serves clients has acknowledged a write that began after the last fault was healed. */
+  haveAllWritten(): boolean;
 }
 
 /**
@@ -72,6 +83,7 @@ export function workingTimes(
 }
 
 const lookForElectionMs = 2;
+const lookForWriteMs = 2;
 
 /**
  * Returns a random delay of up to `mostMs` milliseconds between a triggering event, such as an election, and its fault. Short delays are strongly
@@ -167,10 +179,25 @@ export function nemesisRounds(
     await sleeper.sleep(momentMs(random, mostAfterStepMs));
     return node;
   };
+  /** Waits until all nodes have acknowledged a write. Resolves to false if they have not in time. */
+  const untilWritten = async (withinMs: number): Promise<boolean> => {
+    const writes = present(ports.writes, 'a run follows the writes of its clients');
+    const latestNs = clock.nowNs() + Math.min(withinMs, writes.patienceMs) * 1e6;
+    while (!sleeper.isCancelled && clock.nowNs() < latestNs) {
+      if (writes.haveAllWritten()) return true;
+      await sleeper.sleep(lookForWriteMs);
+    }
+    return false;
+  };
   const again = async (repetition: Repetition): Promise<void> => {
-    const { at = null, forMs } = repetition;
-    for (let round = 1; ; round++) {
+    const { at = null, forMs, times = Number.POSITIVE_INFINITY } = repetition;
+    for (let round = 1; round <= times; round++) {
       const isOpening = opens && round === 1;
+      if (at === 'write') {
+        if (!(await untilWritten(latestMs(repetition)))) return;
+        await one(round, isOpening);
+        continue;
+      }
       const gapMs =
         at === 'election'
           ? momentMs(random, mostAfterElectionMs)

@@ -6,8 +6,9 @@ import type { NemesisOptions, Schedule } from './nemesis.ts';
 /** Options that every nemesis accepts. */
 export const scheduleOptions: Readonly<Record<string, string>> = {
   every:
-    'time from the start of one fault to the start of the next (10, or the time limit if that is shorter); election: each fault lasts until another node leads, and the next follows at once; candidacy, snapshot, catch-up, start, change: each begins when a node takes such a step, and hits that node first',
+    'time from the start of one fault to the start of the next (10, or the time limit if that is shorter); election: each fault lasts until another node leads, and the next follows at once; write: each begins when all nodes have acknowledged a write again; candidacy, snapshot, catch-up, start, change: each begins when a node takes such a step, and hits that node first',
   for: 'how long each fault lasts (half of every, or 5 with at); the longest with every=election (1)',
+  times: 'how many faults; the run ends early if each nemesis has had its number',
   at: 'instead of every: a single fault, this long after the start of the run',
 };
 
@@ -38,23 +39,32 @@ export function requireTime(spec: string, schedule: Schedule, timeLimitMs: numbe
   }
 }
 
-/** Parses the `every`, `at` and `for` options. Throws a UsageError if they leave no gap between faults. */
+/** Parses the `every`, `at`, `for` and `times` options. Throws a UsageError if they leave no gap between faults. */
 export function scheduleOf(options: NemesisOptions): Schedule {
   const durationMs = (option: string, otherwiseMs: number): number =>
     parseDurationMs(options.get(option) ?? String(otherwiseMs / 1000), `nemesis option ${option}`);
   if (options.has('at')) {
     const once = { atMs: durationMs('at', 0), forMs: durationMs('for', defaultForMs) };
-    if (options.has('every') || once.atMs < 0 || once.forMs <= 0) {
-      throw new UsageError('bad-nemesis', 'a single fault needs at= (0 or later) and for= (above 0), without every=', {
-        remedy: 'For example at=5:for=4. Leave out at= for repeated faults.',
-      });
+    if (options.has('every') || options.has('times') || once.atMs < 0 || once.forMs <= 0) {
+      throw new UsageError(
+        'bad-nemesis',
+        'a single fault needs at= (0 or later) and for= (above 0), without every= or times=',
+        {
+          remedy: 'For example at=5:for=4. Leave out at= for repeated faults.',
+        },
+      );
     }
     return once;
   }
-  const at = (['election', ...stepKinds] as const).find((step) => step === options.get('every'));
+  const asked = options.get('times');
+  if (asked !== undefined && !/^[1-9]\d*$/.test(asked)) {
+    throw new UsageError('bad-nemesis', `times=${asked} is not a number of faults`, { remedy: 'For example times=3.' });
+  }
+  const times = asked === undefined ? {} : { times: Number(asked) };
+  const at = (['election', 'write', ...stepKinds] as const).find((step) => step === options.get('every'));
   if (at !== undefined) {
     const forMs = durationMs('for', defaultForAtStepsMs);
-    if (forMs > 0) return { everyMs: forMs, forMs, at };
+    if (forMs > 0) return { everyMs: forMs, forMs, at, ...times };
     throw new UsageError('bad-nemesis', 'a fault must last longer than 0', {
       remedy: `For example every=${at}:for=1.`,
     });
@@ -66,5 +76,5 @@ export function scheduleOf(options: NemesisOptions): Schedule {
       remedy: 'Leave a gap in which the cluster can recover, for example for=5:every=10.',
     });
   }
-  return { everyMs, forMs };
+  return { everyMs, forMs, ...times };
 }

@@ -116,6 +116,12 @@ export function hurtsClocks(spec: string): boolean {
   return kindNamed(spec.split(':')[0] ?? '') === clock;
 }
 
+/** The number of faults that these nemeses are to inject together, or null unless each has the option `times`. */
+export function faultsAsked(specs: readonly string[]): number | null {
+  const sum = specs.reduce((count, spec) => count + Number(/:times=(\d+)/.exec(spec)?.[1]), 0);
+  return sum > 0 ? sum : null;
+}
+
 function parseSpec(spec: string): { readonly kind: NemesisKind; readonly options: Map<string, string> } {
   const [name = '', ...pairs] = spec.split(':');
   const kind = kindNamed(name);

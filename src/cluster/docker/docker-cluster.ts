@@ -157,9 +157,9 @@ export class DockerCluster implements Cluster {
     const cut = (node: string) => this.#processOf(node).cutPower();
     return {
       cut,
-      cutBefore: async (node, call, patienceMs) => {
+      cutBefore: async (node, call, patienceMs, others = []) => {
         const stoppedAt = await disks.stopBefore(node, call, patienceMs);
-        await cut(node);
+        await Promise.all([node, ...others].map(cut));
         return stoppedAt;
       },
     };

@@ -58,6 +58,14 @@ export async function launched(
   };
 }
 
+/** Explains why the launcher has ended in place of the node's program, since it prints nothing. Returns null if its exit code does not show that. */
+export async function launcherFailure(container: Docker.Container): Promise<string | null> {
+  const { Path, Args, State } = await container.inspect();
+  if (Path !== launcherPath || State.Running) return null;
+  if (State.ExitCode === 127) return `the launcher found no program ${Args[0]} that it could run`;
+  return State.ExitCode === 125 ? "the container's own seccomp profile forbids the launcher's filter" : null;
+}
+
 function wordsOf(given: readonly string[] | string | null | undefined): readonly string[] {
   return typeof given === 'string' ? [given] : (given ?? []);
 }

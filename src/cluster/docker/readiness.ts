@@ -5,6 +5,7 @@ import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import type { ClusterPlan, SystemDefinition } from '../../system/definition.ts';
 import type { TestedNode } from '../../system/tested-node.ts';
 import { lastWords } from './collect.ts';
+import { launcherFailure } from './launcher.ts';
 import type { Pod } from './make-pods.ts';
 
 export interface ReadinessRequest {
@@ -128,7 +129,11 @@ function endOf({ node, life }: Pod, { restart }: SystemDefinition): string | nul
 
 async function notReady(code: string, what: string, remedy: string, pods: readonly Pod[]): Promise<ChaosError> {
   const printed = await Promise.all(
-    pods.map(async ({ node, process }) => `${node} printed: ${(await lastWords(process.container)) || 'nothing'}`),
+    pods.map(async ({ node, process: { container } }) => {
+      const words = await lastWords(container);
+      const failure = words === '' ? await launcherFailure(container) : null;
+      return failure === null ? `${node} printed: ${words || 'nothing'}` : `${node}: ${failure}`;
+    }),
   );
   return new ChaosError(code, `${what}\n${printed.join('\n')}`, { remedy });
 }

@@ -141,7 +141,11 @@ export class SimCluster implements Cluster {
     this.network = this.#networkFaults();
     this.power = {
       cut: async (name) => this.#node(name).cutPower(),
-      cutBefore: (name, call, patienceMs) => this.#cutBefore(this.#node(name), call, patienceMs),
+      cutBefore: async (name, call, patienceMs, others = []) => {
+        const stoppedAt = await this.#cutBefore(this.#node(name), call, patienceMs);
+        for (const other of others) this.#node(other).cutPower();
+        return stoppedAt;
+      },
     };
     this.disks = simDisks((name) => this.#node(name));
     this.clocks = {

@@ -15,6 +15,8 @@ export interface NodeDisk {
    * Makes the node's `call`-th disk system call from now, and all later ones, hang. For example, 1 blocks the very next call. Pass 0 to unblock them.
    */
   stopAt(call: number): Promise<void>;
+  /** Makes all further disk system calls hang until the node restarts. */
+  halt(): Promise<void>;
   /** Undoes the node's unsynced writes. Call this after the node has exited. */
   lose(): Promise<void>;
   /** Flips a bit in the node's most heavily written file. Resolves to null if the node has written nothing. */
@@ -27,6 +29,7 @@ export function nodeDisk({ ask }: Helper): NodeDisk {
   return {
     impair: async (impairments) => void (await ask(['rules', ...impairments.map(ruleOf)].join(' '))),
     stopAt: async (call) => void (await ask(`stop ${call}`)),
+    halt: async () => void (await ask('halt')),
     lose: async () => void (await ask('lose')),
     flip: async (share, bit) => {
       const [, byte, path] = /^(\d+) (.+)$/.exec(await ask(`flip ${share} ${bit}`)) ?? [];

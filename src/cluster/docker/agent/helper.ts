@@ -13,6 +13,7 @@ interface HelperOptions {
   /** The error code, message and remedy to report if the helper exits. */
   readonly problem: readonly [code: string, message: string];
   readonly remedy: string;
+  /** Called if the helper exits after it was ready. */
   readonly ended: () => void;
 }
 
@@ -22,7 +23,7 @@ export async function startHelper(
   words: readonly string[],
   { problem: [code, message], remedy, ended }: HelperOptions,
 ): Promise<Helper> {
-  const child = spawn('perl', [`/app/${program}`, ...words]).on('exit', ended);
+  const child = spawn('perl', [`/app/${program}`, ...words]);
   let complaint = '';
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
     complaint = (complaint + text).slice(-1000);
@@ -31,13 +32,16 @@ export async function startHelper(
     complaint = error.message;
   });
   child.stdin.on('error', () => undefined);
+  const closed = new Promise((resolve) => child.on('close', resolve));
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   const next = async (): Promise<string> => {
     const { value, done } = await lines.next();
     if (done !== true) return value;
+    await closed;
     throw new ChaosError(code, `${message}: ${complaint.trim() || 'the program ended'}`, { remedy });
   };
   await next();
+  void closed.then(ended);
   return {
     ask: (request) => {
       child.stdin.write(`${request}\n`);

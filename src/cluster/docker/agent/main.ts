@@ -132,6 +132,7 @@ async function answer(request: AgentRequest): Promise<AgentCalls[AgentOperation]
       await disk.flipBack(request);
       return null;
     case 'power':
+      if (request.state === 'silent') await disk.halt();
       await filter.silence(request.state !== 'on');
       if (request.state === 'off') await disk.lose();
       return null;

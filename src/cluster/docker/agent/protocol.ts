@@ -84,7 +84,8 @@ export interface AgentCalls {
   flipBack: { params: FlippedBit; answer: null };
   /**
    * Simulates a power cut in three steps:
-   * - `silent` starts dropping all packets to and from the pod. Send it before killing the node, so that no peer sees the node's connections close.
+   * - `silent` halts the disk, and starts dropping all packets to and from the pod. Send it before killing the node, so that the node syncs nothing
+   *   more, and no peer sees its connections close.
    * - `off` undoes the node's unsynced writes. Send it after killing the node.
    * - `on` lets packets through again.
    */

@@ -1,0 +1,91 @@
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { present } from '../../src/base/assert.ts';
+import { attachAgent } from '../../src/cluster/docker/agent-link.ts';
+import { DockerCluster } from '../../src/cluster/docker/docker-cluster.ts';
+import { connectEngine } from '../../src/cluster/docker/engine.ts';
+import { type PodImages, podImages } from '../../src/cluster/docker/images.ts';
+import { raft } from '../../src/node/raft.ts';
+import type { SystemDefinition } from '../../src/system/definition.ts';
+import { TestedNode } from '../../src/system/tested-node.ts';
+import { isLong } from '../support/long.ts';
+import { needsDocker } from '../support/needs.ts';
+import { store } from './disk-store.ts';
+import { newRunId, say, until } from './docker-support.ts';
+
+describe.skipIf(!isLong || !(await needsDocker()))('disks in Docker', { timeout: 60_000 }, () => {
+  let images: PodImages;
+  beforeAll(async () => {
+    images = await podImages((await connectEngine()).docker, { system: raft, environment: process.env, say });
+  }, 180_000);
+  const clusterOf = (changes: Partial<SystemDefinition> = {}) =>
+    new DockerCluster(
+      { runId: newRunId(), nodes: ['n1'], seed: 1 },
+      { say, system: { ...store, image: images.base.reference, ...changes }, hurtsDisks: true },
+    );
+
+  describe('of a running node', () => {
+    let cluster: DockerCluster;
+    beforeAll(async () => {
+      cluster = clusterOf();
+      await cluster.start();
+    }, 120_000);
+    afterAll(() => cluster.stop(), 60_000);
+    const disks = () => present(cluster.disks, 'disks were asked for');
+    const ask = (path: string) => new TestedNode('n1', cluster, 30_000).get<string>(path);
+    const restarted = async () => {
+      await cluster.restart('n1');
+      return until('the node answers', 30_000, () => new TestedNode('n1', cluster, 1000).get<string>('/'));
+    };
+
+    it('end slow calls at the healing', async () => {
+      const { operations } = await disks().counters('n1');
+      const extra = { kind: 'constant', ns: 3600e9 } as const;
+      await disks().impair('stuck', 'n1', { kind: 'slow', operations: ['fdatasync'], extra });
+      const answer = ask('/synced/a');
+      await expect
+        .poll(async () => (await disks().counters('n1')).operations, { timeout: 10_000 })
+        .toBe(operations + 2);
+      expect(await Promise.race([answer, new Promise((resolve) => setTimeout(resolve, 200, 'waits'))])).toBe('waits');
+      await cluster.healAll();
+      expect(await answer).toBe('a');
+    });
+
+    it('flip a bit back only if the node has not written to its place', async () => {
+      await cluster.kill('n1');
+      await disks().flipBit('rot', 'n1', 0, 1);
+      expect(await restarted()).toBe('c');
+      await ask('/replace/x');
+      await disks().mend('rot');
+      expect(await ask('/')).toBe('x');
+    });
+
+    it('lose what was not synced with the power', async () => {
+      await ask('/unsynced/b');
+      await cluster.power?.cut('n1');
+      expect(await restarted()).toBe('x');
+    });
+  });
+
+  it('name a program that the launcher does not find', async () => {
+    const cluster = clusterOf({ command: () => ['nothing'] });
+    await expect(cluster.start().finally(() => cluster.stop())).rejects.toThrow('found no program nothing');
+  });
+
+  it('are refused with the reason where a system call is forbidden', async () => {
+    const { docker } = await connectEngine();
+    const profile = {
+      defaultAction: 'SCMP_ACT_ALLOW',
+      syscalls: [{ names: ['pidfd_getfd'], action: 'SCMP_ACT_ERRNO' }],
+    };
+    const HostConfig = { AutoRemove: true, NetworkMode: 'none', SecurityOpt: [`seccomp=${JSON.stringify(profile)}`] };
+    const agent = await docker.createContainer({
+      ...{ Image: images.agent.reference, OpenStdin: true, StdinOnce: true, HostConfig },
+    });
+    const link = await attachAgent(docker, agent.id, 'n1');
+    await agent.start();
+    await expect(link.request('disk', { impairments: [] }).finally(link.close)).rejects.toMatchObject({
+      message: expect.stringContaining('pidfd_getfd: Operation not permitted'),
+      remedy: expect.stringContaining('Linux 5.6'),
+    });
+  });
+});
