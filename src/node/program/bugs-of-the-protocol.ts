@@ -268,5 +268,6 @@ export interface BugDescription {
   readonly nodeOptions?: {
     readonly electionTimeoutMs?: readonly [lowest: number, highest: number];
     readonly snapshotEvery?: number;
+    readonly leaseClockDrift?: number;
   };
 }

@@ -1,7 +1,9 @@
+import { type Clock, nowMs } from '../../base/clock.ts';
 import { noSuchName } from '../../base/errors.ts';
 import { entryOf } from '../../base/multimap.ts';
 import type { StateMachine } from '../../raft/config.ts';
 import { RaftError } from '../../raft/errors.ts';
+import type { Step } from '../../raft/protocol/events.ts';
 import type { CarryOut } from './api-context.ts';
 import { type BugDescription, type ProtocolBug, protocolBugs, unanimousQuorum } from './bugs-of-the-protocol.ts';
 import { carriedOut } from './client-api.ts';
@@ -12,7 +14,7 @@ import type { NodeSettings } from './settings.ts';
 import type { TransactionPlanner } from './transaction-plan.ts';
 
 /** A bug modeled on one found in real systems. It replaces part of the correct code to demonstrate that the harness detects such bugs. */
-export type PlantedBug = ProtocolBug | TransactionBug | ProcedureBug | SnapshotBug | AddressBug;
+export type PlantedBug = ProtocolBug | TransactionBug | ProcedureBug | SnapshotBug | AddressBug | ClockBug;
 
 interface ProcedureBug extends BugDescription {
   readonly of: 'procedures';
@@ -173,6 +175,42 @@ const staleSnapshot: SnapshotBug = {
   },
 };
 
+/** A bug that alters the protocol's state transitions by what the node's clocks show. */
+interface ClockBug extends BugDescription {
+  readonly of: 'clocks';
+  plant(step: Step, clock: Clock): Step;
+}
+
+/**
+ * Planted bug: a leader notes the end of its lease by its wall clock, and serves reads from its own state until then. That is correct as long as the
+ * clock is. If it jumps back, the node goes on serving reads long after another has been elected.
+ */
+const wallClockLease: ClockBug = {
+  of: 'clocks',
+  name: 'wall-clock-lease',
+  summary:
+    'a leader measures its lease by the wall clock, so it answers reads for too long after that clock jumps back',
+  workload: 'register',
+  nemeses: ['clock:fault=jump:target=all:every=4:for=2', 'partition:shape=isolate-leader:every=4:for=2'],
+  nodeOptions: { leaseClockDrift: 0.1 },
+  plant: (step, clock) => {
+    let untilWallMs = 0;
+    return (state, event) => {
+      if (event.type === 'read' && clock.wallMs() < untilWallMs) {
+        const answer = { ok: true, index: state.commitIndex, position: state.applied.position } as const;
+        return { state, effects: [{ type: 'answer', requestId: event.requestId, answer, afterWrite: 0 }] };
+      }
+      const next = step(state, event);
+      const { role, commitIndex } = next.state;
+      if (role.name !== 'leader' || commitIndex < role.termStart) return next;
+      // A leader that hands its office over gives up its lease.
+      if (role.leaseUntilMs === null) untilWallMs = 0;
+      else untilWallMs = Math.max(untilWallMs, clock.wallMs() + role.leaseUntilMs - nowMs(clock));
+      return next;
+    };
+  },
+};
+
 export const plantedBugs: readonly PlantedBug[] = [
   ...protocolBugs,
   unanimousQuorum,
@@ -180,6 +218,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...procedureBugs,
   staleSnapshot,
   staleAddresses,
+  wallClockLease,
 ];
 
 export function plantedBug(name: string): PlantedBug {

@@ -117,6 +117,7 @@ function raftPorts(settings: NodeSettings, ports: NodePorts, bug: PlantedBug | n
     ...{ clock, disk, network, limits: settings.limits },
     ...(random === undefined ? {} : { random }),
     ...(bug?.of === 'protocol' ? { step: bug.plant(step) } : {}),
+    ...(bug?.of === 'clocks' ? { step: bug.plant(step, clock) } : {}),
     ...(trace === null && watch === null ? {} : { trace: (boot) => observer(settings, ports, boot) }),
     ...(watch === null ? {} : { asked: watch.asked }),
   };
