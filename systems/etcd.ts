@@ -1,12 +1,21 @@
-import { type ClusterPlan, defineSystem, type TestedNode } from 'raft-chaos';
+import { type ClusterPlan, defineSystem, Refused, type TestedNode } from 'raft-chaos';
 
 const readModes = ['linearizable', 'serializable'];
 
-/** etcd from Debian's package. The clients use its HTTP gateway, which encodes keys and values in base64. */
+/** etcd. The clients use its HTTP gateway, which encodes keys and values in base64. */
 export default defineSystem({
   name: 'etcd',
-  options: { reads: { summary: 'those of the node itself may be stale', default: 'linearizable', values: readModes } },
-  image: { packages: ['etcd-server'] },
+  options: {
+    version: { summary: "one of conda-forge, or Debian's package", default: 'debian' },
+    reads: { summary: 'those of the node itself may be stale', default: 'linearizable', values: readModes },
+    renew: { summary: 'when a client renews the lease of a lock', default: 'always', values: ['always', 'as-owner'] },
+    sets: {
+      summary: 'a key for each element, or one key that is changed under a lock; a fenced write checks the lock',
+      default: 'keys',
+      values: ['keys', 'locked', 'fenced'],
+    },
+  },
+  image: ({ version }) => (version === 'debian' ? { packages: ['etcd-server'] } : { conda: [`etcd=${version}`] }),
   command: ({ name, host }, { id, nodes }) => [
     'etcd',
     `--name=${name}`,
@@ -25,7 +34,11 @@ export default defineSystem({
   },
   version: async (node) => (await node.post<Status>('/v3/maintenance/status', {})).version,
   keep: /\.snap$/,
-  clients: { register: registerClient, set: setClient },
+  clients: {
+    register: registerClient,
+    lock: lockClient,
+    set: (node, cluster) => (cluster.options.sets === 'keys' ? setClient(node) : lockedSetClient(node, cluster)),
+  },
 });
 
 interface Status {
@@ -38,13 +51,7 @@ interface Status {
 function registerClient(node: TestedNode, { options }: ClusterPlan) {
   const serializable = options['reads'] === 'serializable';
   return {
-    read: async (key: string) => {
-      const { kvs } = await node.post<{ kvs?: [{ value: string }] }>('/v3/kv/range', {
-        key: encode(key),
-        serializable,
-      });
-      return kvs === undefined ? null : Number(Buffer.from(kvs[0].value, 'base64').toString());
-    },
+    read: (key: string) => read<number>(node, key, serializable),
     write: (key: string, value: number) => node.post('/v3/kv/put', { key: encode(key), value: encode(value) }),
     cas: async (key: string, from: number, to: number) => {
       const compare = [{ key: encode(key), target: 'VALUE', value: encode(from) }];
@@ -64,6 +71,91 @@ function setClient(node: TestedNode) {
       return kvs.map(({ key }) => Number(Buffer.from(key, 'base64').toString().split('/').at(-1)));
     },
   };
+}
+
+function lockClient(node: TestedNode, cluster: ClusterPlan) {
+  let lease: Lease | undefined;
+  return {
+    acquire: async (name: string) => {
+      lease = new Lease(node, cluster);
+      await lease.lock(name);
+      return true;
+    },
+    release: async () => lease?.revoke(),
+    close: () => lease?.abandon(),
+  };
+}
+
+/** Keeps each set in one key, which is read and written back under a lock. */
+function lockedSetClient(node: TestedNode, cluster: ClusterPlan) {
+  return {
+    read: (set: string) => read<number[]>(node, set),
+    add: async (set: string, element: number) => {
+      const lease = new Lease(node, cluster);
+      try {
+        const isHeld = { key: await lease.lock(`lock-${set}`), target: 'CREATE', result: 'GREATER', createRevision: 0 };
+        const value = encode(JSON.stringify([...((await read<number[]>(node, set)) ?? []), element]));
+        const compare = cluster.options['sets'] === 'fenced' ? [isHeld] : [];
+        const success = [{ requestPut: { key: encode(set), value } }];
+        const { succeeded } = await node.post<{ succeeded?: boolean }>('/v3/kv/txn', { compare, success });
+        if (succeeded !== true) throw new Refused('the lock was lost', 'lock-lost');
+      } finally {
+        // If this fails, the lease expires.
+        lease.revoke().catch(() => undefined);
+      }
+    },
+  };
+}
+
+/** The shortest lease that etcd grants with its default election timeout, in seconds. */
+const leaseSeconds = 2;
+
+/** A lease for one lock of etcd's lock service. */
+class Lease {
+  readonly #node: TestedNode;
+  readonly #id: Promise<string>;
+  readonly #renewsWhileWaiting: boolean;
+  #timer: NodeJS.Timeout | undefined;
+  #isAbandoned = false;
+
+  constructor(node: TestedNode, { options }: ClusterPlan) {
+    this.#node = node;
+    this.#renewsWhileWaiting = options['renew'] === 'always';
+    this.#id = node.post<{ ID: string }>('/v3/lease/grant', { TTL: leaseSeconds }).then(({ ID }) => ID);
+  }
+
+  /** Waits for the lock. Resolves to the key that exists for as long as the lock is held. */
+  async lock(name: string): Promise<string> {
+    const lease = await this.#id;
+    if (this.#renewsWhileWaiting) this.#keepAlive(lease);
+    const { key } = await this.#node.post<{ key: string }>('/v3/lock/lock', { name: encode(name), lease });
+    if (!this.#renewsWhileWaiting) this.#keepAlive(lease);
+    return key;
+  }
+
+  /** Stops renewing the lease, so that it expires. */
+  abandon(): void {
+    this.#isAbandoned = true;
+    clearInterval(this.#timer);
+  }
+
+  async revoke(): Promise<void> {
+    this.abandon();
+    await this.#node.post('/v3/lease/revoke', { ID: await this.#id });
+  }
+
+  #keepAlive(lease: string): void {
+    if (this.#isAbandoned) return;
+    const renew = () => void this.#node.post('/v3/lease/keepalive', { ID: lease }).catch(() => undefined);
+    renew();
+    this.#timer = setInterval(renew, (leaseSeconds * 1000) / 4);
+  }
+}
+
+/** Resolves to the key's value, parsed as JSON, or to null if the key does not exist. */
+async function read<Value>(node: TestedNode, key: string, serializable = false): Promise<Value | null> {
+  const { kvs } = await node.post<{ kvs?: [{ value: string }] }>('/v3/kv/range', { key: encode(key), serializable });
+  return kvs === undefined ? null : JSON.parse(Buffer.from(kvs[0].value, 'base64').toString());
 }
 
 const encode = (value: string | number) => Buffer.from(String(value)).toString('base64');

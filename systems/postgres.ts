@@ -1,9 +1,10 @@
 import pg from 'pg';
 import { defineSystem, type ListOperation, Refused, type TestedNode } from 'raft-chaos';
 
-const as = 'setpriv --reuid=postgres --regid=postgres --clear-groups /usr/lib/postgresql/15/bin';
-const start = `[ -f /data/pg/PG_VERSION ] || { install -d -o postgres -m 700 /data/pg; ${as}/initdb -D /data/pg -A trust
-  echo "host all all 0.0.0.0/0 trust" >> /data/pg/pg_hba.conf; }; exec ${as}/postgres -D /data/pg -k /tmp -c listen_addresses=*`;
+const as = 'setpriv --reuid=postgres --regid=postgres --clear-groups';
+const start = `PATH=$PATH:/usr/lib/postgresql/15/bin
+[ -f /data/pg/PG_VERSION ] || { install -d -o postgres -m 700 /data/pg; ${as} initdb -D /data/pg -A trust
+  echo "host all all 0.0.0.0/0 trust" >> /data/pg/pg_hba.conf; }; exec ${as} postgres -D /data/pg -k /tmp -c listen_addresses=*`;
 const append = `INSERT INTO lists VALUES ($1, ARRAY[$2::int])
   ON CONFLICT (key) DO UPDATE SET list = lists.list || excluded.list`;
 
@@ -21,15 +22,24 @@ async function ask(node: TestedNode, question: string) {
 /** A single PostgreSQL server. Each isolation level must keep the promises in PostgreSQL's documentation. */
 export default defineSystem({
   name: 'postgres',
-  image: { packages: ['postgresql-15'] },
-  command: () => ['sh', '-c', start],
+  options: {
+    version: { summary: "one of conda-forge, or Debian's package", default: 'debian' },
+    isolation: { summary: 'read-committed, repeatable-read or serializable', default: 'serializable' },
+    model: { summary: 'the consistency model to judge by, if not the documented one', default: 'documented' },
+    synchronous_commit: { summary: 'whether commits wait for the disk', default: 'on', values: ['on', 'off'] },
+  },
+  image: ({ version }) =>
+    version === 'debian'
+      ? { packages: ['postgresql-15'] }
+      : { conda: [`postgresql=${version}`], run: ['useradd --system postgres'] },
+  command: (_, { options }) => ['sh', '-c', `${start} -c synchronous_commit=${options.synchronous_commit}`],
   nodes: 1,
   port: 5432,
   keep: /^$/,
-  options: { isolation: { summary: 'read-committed, repeatable-read or serializable', default: 'serializable' } },
-  promises: ({ isolation }) => ({
-    append: isolation === 'repeatable-read' ? 'snapshot-isolation' : isolation,
-  }),
+  promises: ({ isolation, model }) => {
+    const documented = isolation === 'repeatable-read' ? 'snapshot-isolation' : isolation;
+    return { append: model === 'documented' ? documented : model };
+  },
   ready: { node: (node) => ask(node, 'CREATE TABLE IF NOT EXISTS lists (key text PRIMARY KEY, list int[])') },
   version: async (node) => (await ask(node, 'SHOW server_version')).rows[0].server_version,
   clients: {

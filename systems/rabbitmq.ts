@@ -1,19 +1,40 @@
 import { connect } from 'amqplib';
 import { defineSystem, type TestedNode } from 'raft-chaos';
 
-/** Sends a request to the management plugin, by default about the queue. */
-async function ask(node: TestedNode, path = 'queues/%2F/jobs?disable_stats=true') {
-  const headers = { authorization: `Basic ${btoa('guest:guest')}` };
-  const { host, port } = await node.reach(15672);
-  const answer = await fetch(`http://${host}:${port}/api/${path}`, { headers, signal: AbortSignal.timeout(2000) });
-  return (await answer.json()) as { leader?: string; online?: string[]; rabbitmq_version: string };
+/** A quorum queue has a `leader` and members that are `online`. A mirrored queue has a `node` and mirrors. */
+interface Answer {
+  readonly leader?: string;
+  readonly online?: readonly string[];
+  readonly node?: string;
+  readonly synchronised_slave_nodes?: readonly string[];
+  readonly rabbitmq_version: string;
 }
 
-/** A quorum queue of RabbitMQ. When a node is cut off, clients of all nodes wait until it counts as down, by default after 60 seconds. */
+/** Sends a request to the management plugin. With a `body`, it is a PUT. */
+async function send(node: TestedNode, path: string, body?: object): Promise<Response> {
+  const headers = { authorization: `Basic ${btoa('guest:guest')}`, 'content-type': 'application/json' };
+  const { host, port } = await node.reach(15672);
+  const put = body && { method: 'PUT', body: JSON.stringify(body) };
+  return fetch(`http://${host}:${port}/api/${path}`, { headers, signal: AbortSignal.timeout(4000), ...put });
+}
+
+async function ask(node: TestedNode, path = 'queues/%2F/jobs?disable_stats=true'): Promise<Answer> {
+  return (await (await send(node, path)).json()) as Answer;
+}
+
+const mirrorToAll = { pattern: '^jobs$', definition: { 'ha-mode': 'all', 'ha-sync-mode': 'automatic' } };
+
+/** A replicated queue of RabbitMQ. When a node is cut off, clients of all nodes wait until it counts as down, by default after 60 seconds. */
 export default defineSystem({
   name: 'rabbitmq',
   options: {
     net_ticktime: { summary: 'seconds until a silent node is down: rabbitmq.com/docs/nettick', default: '8' },
+    queue: { summary: 'how the queue is replicated', default: 'quorum', values: ['quorum', 'mirrored'] },
+    partitions: {
+      summary: 'cluster_partition_handling',
+      default: 'pause_minority',
+      values: ['pause_minority', 'autoheal', 'ignore'],
+    },
   },
   image: { packages: ['rabbitmq-server'] },
   command: () => ['/usr/lib/rabbitmq/bin/rabbitmq-server'],
@@ -23,24 +44,29 @@ export default defineSystem({
     RABBITMQ_LOGS: '-',
     RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: `-setcookie ${id} -kernel net_ticktime ${options.net_ticktime}`,
   }),
-  files: (_, { nodes }) => ({
+  files: (_, { nodes, options }) => ({
     '/etc/rabbitmq/enabled_plugins': '[rabbitmq_management].\n',
-    '/etc/rabbitmq/rabbitmq.conf': `loopback_users = none\ncluster_partition_handling = pause_minority
+    '/etc/rabbitmq/rabbitmq.conf': `loopback_users = none\ncluster_partition_handling = ${options.partitions}
 ${nodes.map(({ name }) => `cluster_formation.classic_config.nodes.${name} = rabbit@${name}\n`).join('')}`,
   }),
   nodes: 3,
   port: 5672,
   ready: {
-    cluster: async (nodes) => {
+    cluster: async (nodes, { options }) => {
       const [node] = nodes as [TestedNode];
-      const connection = await connect(`amqp://${node.host}:${node.port}`);
-      const channel = await connection.createChannel();
-      await channel.assertQueue('jobs', { arguments: { 'x-queue-type': 'quorum' } }).finally(() => connection.close());
-      const { online = [] } = await ask(node);
+      const isMirrored = options.queue === 'mirrored';
+      if (isMirrored) await send(node, 'policies/%2F/mirrors', mirrorToAll);
+      const type = isMirrored ? 'classic' : 'quorum';
+      await send(node, 'queues/%2F/jobs', { durable: true, arguments: { 'x-queue-type': type } });
+      const queue = await ask(node, 'queues/%2F/jobs');
+      const online = queue.online ?? [queue.node, ...(queue.synchronised_slave_nodes ?? [])];
       if (online.length < nodes.length) throw new Error(`the queue has only these members: ${online}`);
     },
   },
-  status: async (node) => ({ leads: (await ask(node)).leader === `rabbit@${node.name}` }),
+  status: async (node, { options }) => {
+    const queue = await ask(node);
+    return { leads: (options.queue === 'quorum' ? queue.leader : queue.node) === `rabbit@${node.name}` };
+  },
   version: async (node) => (await ask(node, 'overview')).rabbitmq_version,
   promises: () => ({ queue: 'at-least-once' }),
   clients: {

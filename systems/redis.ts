@@ -33,12 +33,15 @@ export default defineSystem({
       default: 'everysec',
       values: ['always', 'everysec', 'no'],
     },
+    wait: { summary: 'how many replicas must have a write before it is acknowledged, by WAIT', default: '0' },
   },
   command: ({ host }, { nodes, options }) => {
     const quorum = Math.floor(nodes.length / 2) + 1;
     return ['sh', '-c', start(host, nodes[0]?.host ?? host, quorum, options.appendfsync)];
   },
   port: 6379,
+  // While a write waits for replicas, reads already show it.
+  promises: ({ wait }) => ({ set: wait === '0' ? 'linearizable' : 'acknowledged-only' }),
   ready: {
     cluster: async (nodes) => {
       for (const node of nodes) {
@@ -54,7 +57,7 @@ export default defineSystem({
   status: async (node) => ({ leads: /role:master/.test(await ask(node, 'replication')) }),
   version: async (node) => /redis_version:(\S+)/.exec(await ask(node, 'server'))?.[1] ?? 'unknown',
   clients: {
-    set: async (node, { nodes }) => {
+    set: async (node, { nodes, options: { wait } }) => {
       // Sentinel returns the addresses of containers, which this machine may not be able to reach. `natMap` translates them.
       const told = nodes.flatMap(({ name, host }) =>
         [6379, 26379].map(async (port) => [`${host}:${port}`, await node.reach(port, name)] as const),
@@ -64,7 +67,13 @@ export default defineSystem({
       const redis = new Redis({ sentinels, natMap, name: 'main', maxRetriesPerRequest: 0 });
       redis.on('error', ignore);
       return {
-        add: (set, element) => redis.sadd(set, element),
+        add: async (set, element) => {
+          if (wait === '0') return redis.sadd(set, element);
+          // WAIT only covers the writes of its own connection, so the two are sent together.
+          const [, replicas] = await Promise.all([redis.sadd(set, element), redis.wait(wait, 1000)]);
+          if (replicas < Number(wait)) throw new Error(`only ${replicas} replicas have the write`);
+          return replicas;
+        },
         read: async (set) => (await redis.smembers(set)).map(Number),
         close: () => redis.disconnect(),
       };
