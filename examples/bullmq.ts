@@ -6,7 +6,7 @@
  *
  * The cause: a worker that is cut off from Redis cannot renew the lock of its job, and does not stop. So another worker gets the job, and both finish.
  *
- * With `--nemesis kill:nodes=n1+n2+n3`, workers only die, and each mail is sent once.
+ * With `--option stalled=fail`, a job that has lost its lock is not started again, and no mail is sent twice.
  */
 import { defineSystem, redis } from 'raft-chaos';
 
@@ -16,6 +16,10 @@ export default defineSystem({
   port: 3000,
   nodes: 3,
   dependencies: { cache: redis({ 'maxmemory-policy': 'noeviction' }) },
+  options: {
+    stalled: { summary: 'what becomes of a job without a lock', default: 'retry', values: ['retry', 'fail'] },
+  },
+  environment: (_, { options }) => ({ STALLED: options.stalled }),
   survives: ['partition'],
   clients: {
     requests: (node) => ({

@@ -5,6 +5,7 @@
  *   npx raft-chaos run --system examples/notes.ts --workload examples/whole-notes.ts --backend sim --seeds 100
  *
  * The cause: lowdb writes a new file and renames it, but does not sync it first. So the disk may have the new name without the contents.
+ * The writers node-json-db and node-persist overwrite their file in place, with the same result.
  *
  * With `--option writer=write-file-atomic`, the file can always be read. It may still lack the last notes, because nobody syncs its directory.
  */
@@ -15,7 +16,13 @@ export default defineSystem({
   program: './notes/server.js',
   port: 3000,
   nodes: 1,
-  options: { writer: { summary: 'who writes the file', default: 'lowdb', values: ['lowdb', 'write-file-atomic'] } },
+  options: {
+    writer: {
+      summary: 'who writes the file',
+      default: 'lowdb',
+      values: ['lowdb', 'node-json-db', 'node-persist', 'write-file-atomic'],
+    },
+  },
   environment: (_, { options }) => ({ WRITER: options.writer }),
   survives: ['power'],
   clients: {

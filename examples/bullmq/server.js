@@ -18,6 +18,7 @@ const worker = new Worker('mails', sendMail, {
   concurrency: 20,
   lockDuration: 3000,
   stalledInterval: 3000,
+  maxStalledCount: process.env.STALLED === 'fail' ? 0 : 1,
 });
 for (const each of [redis, queue, events, worker]) each.on('error', () => undefined);
 
@@ -29,6 +30,10 @@ async function send(key) {
 
 createServer(async (request, response) => {
   const key = request.url.slice(1);
-  const answer = key === '' ? await redis.lrange('mailbox', 0, -1) : await send(key);
-  response.setHeader('content-type', 'application/json').end(JSON.stringify(answer ?? null));
+  try {
+    const answer = key === '' ? await redis.lrange('mailbox', 0, -1) : await send(key);
+    response.setHeader('content-type', 'application/json').end(JSON.stringify(answer ?? null));
+  } catch (error) {
+    response.writeHead(503).end(error.message);
+  }
 }).listen(process.env.PORT);

@@ -3,14 +3,30 @@ import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { Low } from 'lowdb';
 import { JSONFile } from 'lowdb/node';
-import writeFileAtomic from 'write-file-atomic';
 
 const path = '/data/notes.json';
-const file = new JSONFile(path);
-// The correction: this package syncs the new file before it renames it.
-if (process.env.WRITER === 'write-file-atomic') file.write = (data) => writeFileAtomic(path, JSON.stringify(data));
 
-const db = new Low(file, { notes: [] });
+/** Each writer reads and writes the whole file. */
+const writers = {
+  lowdb: () => new JSONFile(path),
+  'node-json-db': async () => {
+    const { Config, JsonDB } = await import('node-json-db');
+    const db = new JsonDB(new Config(path));
+    return { read: () => db.getObjectDefault('/all', null), write: (data) => db.push('/all', data) };
+  },
+  'node-persist': async () => {
+    const { default: storage } = await import('node-persist');
+    await storage.init({ dir: '/data/notes' });
+    return { read: () => storage.getItem('all'), write: (data) => storage.setItem('all', data) };
+  },
+  // The correction: this package syncs the new file before it renames it.
+  'write-file-atomic': async () => {
+    const { default: writeFileAtomic } = await import('write-file-atomic');
+    return { read: () => new JSONFile(path).read(), write: (data) => writeFileAtomic(path, JSON.stringify(data)) };
+  },
+};
+
+const db = new Low(await writers[process.env.WRITER](), { notes: [] });
 await db.read();
 
 createServer(async (request, response) => {

@@ -1,0 +1,30 @@
+/**
+ * A service that changes lists under a lock of the package redlock 4.2.0, which is unmodified, with a Redis server. It loses elements:
+ *
+ *   npm install --prefix examples/locks --ignore-scripts
+ *   npx raft-chaos run --system examples/locks.ts --backend sim --seeds 100
+ *
+ * The cause: an instance that is paused or cut off for longer than its lock lasts still writes what it had read before.
+ *
+ * With `--option fence=yes`, Redis refuses a write whose lock has expired, and nothing is lost.
+ */
+import { defineSystem, redis } from 'raft-chaos';
+
+export default defineSystem({
+  name: 'locks',
+  program: './locks/server.js',
+  port: 3000,
+  nodes: 3,
+  dependencies: { cache: redis() },
+  options: {
+    fence: { summary: 'whether a write checks that its lock is still held', default: 'no', values: ['no', 'yes'] },
+  },
+  environment: (_, { options }) => ({ FENCE: options.fence }),
+  survives: ['pause', 'partition'],
+  clients: {
+    set: (node) => ({
+      add: (set, element) => node.post(`/${set}`, element),
+      read: (set) => node.get(`/${set}`),
+    }),
+  },
+});
