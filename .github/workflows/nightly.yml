@@ -59,6 +59,33 @@ jobs:
           name: mutants
           path: docs/mistakes.md
 
+  # A known bug that is no longer found, or a control that is not valid, fails the night.
+  found:
+    runs-on: ubuntu-latest
+    timeout-minutes: 350
+    permissions: { contents: read }
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with: { persist-credentials: false }
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
+        with: { node-version: 24, package-manager-cache: false }
+      - name: Install the compiler for the simulated Redis, and micromamba for old versions of databases
+        run: |
+          sudo apt-get update && sudo apt-get install -y clang lld wasi-libc libclang-rt-dev-wasm32
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
+          sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
+      - name: Find the bugs again
+        run: npm ci && npm run build && npm run redis && npm run found -- --again
+        env: { RAFT_CHAOS_CHROMIUM: /usr/bin/google-chrome }
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        if: ${{ !cancelled() }}
+        with:
+          name: found
+          path: |
+            docs/found*
+            bench/found/results
+            runs/found
+
   # Simulated programs that use popular packages print what Node.js itself prints.
   packages:
     runs-on: ubuntu-latest

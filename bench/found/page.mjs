@@ -1,0 +1,72 @@
+import { commandOf, defaultSeeds, findingDefault, isFind, optionWords } from './commands.mjs';
+
+/** Returns the text of docs/found.md. Each row comes with its measured runs. Rows whose bug was never run are left out. */
+export function pageOf(all) {
+  const rows = all.filter(({ bug }) => bug.length > 0);
+  const found = rows.filter((row) => row.bug.some((run) => isFind(row, run)));
+  const runs = rows.flatMap((row) => [...row.bug, ...row.control]);
+  const systems = new Set(found.map(({ system }) => system.split(' ')[0]));
+  const byDefault = rows.filter((row) => findingDefault(row, row) !== undefined);
+  return `# Real bugs, found again
+
+${found.length} anomalies of ${systems.size} unmodified systems, each found by one command. Five default runs find ${byDefault.length} of them. Not all are bugs: some are documented, and
+surprise people all the same. \`npm run found\` writes this page from [its runs](../bench/found/results).
+
+- **found**: the runs that showed this anomaly, and their median time until the verdict, without the start of containers. Measured ${range(runs.map(({ day }) => day))}, at a load of ${range(runs.map(({ loadPerCore }) => loadPerCore))} for each core.
+- **control**: the same command with a corrected version or a safe setting. A few valid runs do not prove it correct.
+- **default runs**: the first of \`--seed 1 --seeds 5\`, with only the system, its options and the workload given, that shows the anomaly while its control does not.
+
+| system | anomaly, with its picture | report | found | control | default runs |
+| --- | --- | --- | --- | --- | --- |
+${rows.map(lineOf).join('\n')}
+
+## Commands
+
+In a clone, after \`npm run build && npm run redis\`. An example needs its packages: \`npm ci --prefix examples/notes\`. Old versions need micromamba, and NATS needs Go.
+
+| row | command | the control has |
+| --- | --- | --- |
+${rows.map((row) => `| ${row.name} | \`${commandOf(row, 'bug')}\` | \`${optionWords(row.correction).join(' ')}\` |`).join('\n')}
+`;
+}
+
+function lineOf(row) {
+  const finds = row.bug.filter((run) => isFind(row, run));
+  const cells = [
+    row.system,
+    finds.length === 0 ? row.anomaly : `[${row.anomaly}](found/${row.name}.webp)`,
+    row.report === undefined ? 'none known' : `[${row.standing}](${row.report})`,
+    `${finds.length} of ${row.bug.length}${finds.length === 0 ? '' : `, ${median(finds.map(({ seconds }) => seconds))} s`}`,
+    controlCell(row),
+    defaultCell(row),
+  ];
+  return `| ${cells.join(' | ')} |`;
+}
+
+function controlCell({ control, simulations }) {
+  if (control.length === 0) return 'not run';
+  const count = (verdict) => control.filter(({ valid }) => valid === verdict).length;
+  return [
+    `${count(true)} of ${control.length} valid${simulations === undefined ? '' : ` (${simulations} simulations each)`}`,
+    ...(count(false) === 0 ? [] : [`**${count(false)} invalid**`]),
+    ...(count('unknown') === 0 ? [] : [`**${count('unknown')} unknown**`]),
+  ].join(', ');
+}
+
+function defaultCell(row) {
+  const run = findingDefault(row, row);
+  if (run !== undefined) return row.simulations === undefined ? `yes, run ${run.seed}` : 'yes';
+  if (row.default.length === 0) return 'not run';
+  const isComplete = row.default.length === defaultSeeds(row).length;
+  return isComplete ? 'no' : `not in the first ${row.default.length}`;
+}
+
+function median(numbers) {
+  const sorted = numbers.toSorted((one, other) => one - other);
+  return Math.round((sorted[(sorted.length - 1) >> 1] + sorted[sorted.length >> 1]) / 2);
+}
+
+function range(values) {
+  const sorted = values.toSorted((one, other) => (one < other ? -1 : 1));
+  return [...new Set([sorted[0], sorted.at(-1)])].join(' to ');
+}

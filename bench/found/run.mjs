@@ -1,0 +1,176 @@
+// Finds the known bugs of rows.mjs again, runs their controls, and writes docs/found.md. Each run is stored as soon as it has ended, and is not made
+// again, so a call goes on where an earlier one stopped. Calls for different rows may run side by side. NAME chooses rows, `--part` some of
+// bug, control and defaults, and `--again` first forgets their stored runs.
+// Needs `npm run build`, `npm run redis`, Docker, micromamba, Go and Chromium. Exits with 1 if a bug is not found or a control is not valid.
+//
+//   node bench/found/run.mjs [--runs 3] [--controls 2] [--part PART]... [--again] [--page-only] [--results FOLDER] [--page FILE] [--runs-dir FOLDER] [NAME...]
+import { spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { availableParallelism, loadavg } from 'node:os';
+import { dirname, join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import { commandOf, defaultSeeds, findingDefault, isFind, measuredOf, seedOf } from './commands.mjs';
+import { pageOf } from './page.mjs';
+import { rows } from './rows.mjs';
+
+const root = fileURLToPath(new URL('../..', import.meta.url));
+const parts = { bug: measureBug, control: measureControl, defaults: measureDefaults };
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    runs: { type: 'string', default: '3' },
+    controls: { type: 'string', default: '2' },
+    part: { type: 'string', multiple: true, default: Object.keys(parts) },
+    again: { type: 'boolean', default: false },
+    'page-only': { type: 'boolean', default: false },
+    results: { type: 'string', default: join(root, 'bench/found/results') },
+    page: { type: 'string', default: join(root, 'docs/found.md') },
+    'runs-dir': { type: 'string', default: join(root, 'runs/found') },
+  },
+});
+requireKnown(
+  'row',
+  positionals,
+  rows.map(({ name }) => name),
+);
+requireKnown('part', values.part, Object.keys(parts));
+for (const option of ['runs', 'controls']) {
+  if (!/^[1-9]\d*$/.test(values[option])) refuse(`--${option} ${values[option]}: give a number of runs, at least 1`);
+}
+
+const problems = [];
+for (const row of rows.filter(({ name }) => positionals.length === 0 || positionals.includes(name))) {
+  try {
+    for (const part of values['page-only'] ? [] : values.part) await parts[part](row);
+  } catch (error) {
+    // A failure of the harness says nothing about the row. It is not stored, so the next call makes that run again.
+    problems.push(`${row.name}: ${error.message}`);
+  }
+  problems.push(...problemsOf(row));
+  writeWhole(values.page, pageOf(rows.map((each) => ({ ...each, ...measuredOf(each, storedOf(each)) }))));
+}
+for (const problem of problems) process.stderr.write(`${problem}\n`);
+process.exitCode = problems.length === 0 ? 0 : 1;
+
+async function measureBug(row) {
+  forgetIfAsked(row, 'bug');
+  let needsPicture = values.again || !existsSync(pictureOf(row));
+  for (let place = 0; place < Number(values.runs); place++) {
+    const run = runOf(row, 'bug', seedOf(row, place));
+    if (!needsPicture || run.folder === undefined || !isFind(row, run)) continue;
+    const { takePicture } = await import('./picture.mjs');
+    writeWhole(pictureOf(row), await takePicture(join(run.folder, 'report.html'), row.kinds));
+    needsPicture = false;
+  }
+}
+
+function measureControl(row) {
+  forgetIfAsked(row, 'control');
+  for (let place = 0; place < Number(values.controls); place++) runOf(row, 'control', seedOf(row, place));
+}
+
+/** Makes default runs until one finds the bug. */
+function measureDefaults(row) {
+  forgetIfAsked(row, 'default', 'defaultControl');
+  for (const seed of defaultSeeds(row)) {
+    if (isFind(row, runOf(row, 'default', seed))) runOf(row, 'defaultControl', seed);
+    if (findingDefault(row, measuredOf(row, storedOf(row))) !== undefined) return;
+  }
+}
+
+function problemsOf(row) {
+  const { bug, control } = measuredOf(row, storedOf(row));
+  const isMissed = bug.length > 0 && !bug.some((run) => isFind(row, run));
+  const notValid = control.filter(({ valid }) => valid !== true);
+  return [
+    ...(isMissed ? [`${row.name}: the bug was not found by ${bug[0].command}`] : []),
+    ...notValid.map(({ seed, summary }) => `${row.name}: the control with seed ${seed} is not valid: ${summary}`),
+  ];
+}
+
+/** Returns the stored run, or makes and stores it. Only a new run has a `folder`. */
+function runOf(row, part, seed) {
+  const stored = measuredOf(row, storedOf(row))[part].find((run) => run.seed === seed);
+  if (stored !== undefined) return stored;
+  installPackages(row);
+  const { folder, ...run } = execute(commandOf(row, part), seed, resolve(values['runs-dir'], row.name, part));
+  // Runs of a command that the row no longer has are dropped here.
+  const measured = measuredOf(row, storedOf(row));
+  store(row, { ...measured, [part]: [...measured[part], run] });
+  process.stdout.write(`${row.name}, ${part}, seed ${seed}, ${run.seconds} s: ${run.summary} ${folder ?? ''}\n`);
+  return { ...run, folder };
+}
+
+function execute(command, seed, runsDirectory) {
+  const words = [...command.split(' ').slice(1), '--seed', seed, '--json', '--runs-dir', runsDirectory];
+  const startMs = Date.now();
+  const { status, stdout, stderr } = spawnSync(process.execPath, ['dist/cli/main.js', ...words], {
+    cwd: root,
+    encoding: 'utf8',
+    maxBuffer: 2 ** 28,
+  });
+  // Exit statuses 0, 1 and 2 are the verdicts.
+  const valid = [true, false, 'unknown'][status];
+  if (valid === undefined) throw new Error(`${command} --seed ${seed} failed: ${stderr.slice(-1000)}`);
+  const answer = JSON.parse(stdout);
+  // A swarm lists its runs that are not valid.
+  const runs = (answer.notValid ?? [answer]).filter((run) => run.valid === valid);
+  return {
+    ...{ command, seed, valid },
+    kinds: [...new Set(runs.flatMap(({ anomalies }) => anomalies.map(({ kind }) => kind)))].join(' '),
+    summary: (runs[0]?.summary ?? `${answer.made} simulations are valid.`).slice(0, 300),
+    simulations: answer.made,
+    seconds: Math.round((Date.now() - (answer.folder === undefined ? startMs : clusterStartMs(answer))) / 1000),
+    loadPerCore: Math.round(loadavg()[0] / availableParallelism()),
+    day: new Date().toISOString().slice(0, 10),
+    folder: runs[0]?.folder ?? undefined,
+  };
+}
+
+/** The time at which a run's cluster was ready, in milliseconds since the epoch. Building an image may take minutes before that, but only once. */
+function clusterStartMs({ folder }) {
+  return Date.parse(JSON.parse(readFileSync(join(folder, 'test.json'), 'utf8')).startedAt);
+}
+
+/** An example's packages are listed in the folder that has the name of its module. */
+function installPackages({ module }) {
+  const cwd = join(root, module.replace(/\.ts$/, ''));
+  if (!existsSync(join(cwd, 'package.json')) || existsSync(join(cwd, 'node_modules'))) return;
+  const { status, stderr } = spawnSync('npm', ['ci', '--ignore-scripts'], { cwd, encoding: 'utf8' });
+  if (status !== 0) throw new Error(`npm ci failed in ${cwd}: ${stderr}`);
+}
+
+function forgetIfAsked(row, ...names) {
+  if (values.again) store(row, { ...storedOf(row), ...Object.fromEntries(names.map((name) => [name, []])) });
+}
+
+function storedOf({ name }) {
+  const file = join(values.results, `${name}.json`);
+  return existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : {};
+}
+
+function store({ name }, measured) {
+  writeWhole(join(values.results, `${name}.json`), `${JSON.stringify(measured, null, 2)}\n`);
+}
+
+function pictureOf({ name }) {
+  return join(dirname(values.page), 'found', `${name}.webp`);
+}
+
+/** Writes a file so that a call that runs beside this one never reads half of it. */
+function writeWhole(file, content) {
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(`${file}.${process.pid}`, content);
+  renameSync(`${file}.${process.pid}`, file);
+}
+
+function requireKnown(noun, given, known) {
+  const unknown = given.find((name) => !known.includes(name));
+  if (unknown !== undefined) refuse(`there is no ${noun} ${unknown}; choose among ${known.join(', ')}`);
+}
+
+function refuse(message) {
+  process.stderr.write(`${message}\n`);
+  process.exit(254);
+}

@@ -1,0 +1,74 @@
+import { spawnSync } from 'node:child_process';
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { isLong } from './support/long.ts';
+import { needsChromium } from './support/needs.ts';
+import { root } from './support/pages.ts';
+
+let folder = '';
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'raft-chaos-found-'));
+});
+afterEach(() => rmSync(folder, { recursive: true }));
+
+function found(words: readonly string[], env = process.env) {
+  const places = ['--results', folder, '--page', join(folder, 'found.md'), '--runs-dir', join(folder, 'runs')];
+  return spawnSync(process.execPath, ['bench/found/run.mjs', ...places, ...words], {
+    cwd: root,
+    env,
+    encoding: 'utf8',
+  });
+}
+
+const page = () => readFileSync(join(folder, 'found.md'), 'utf8');
+
+/** Changes the stored runs of one part of the row `lowdb`, and writes the page from them. */
+function withChanged(part: string, change: object) {
+  const stored = JSON.parse(readFileSync(join(root, 'bench/found/results/lowdb.json'), 'utf8'));
+  stored[part] = stored[part].map((run: object) => ({ ...run, ...change }));
+  writeFileSync(join(folder, 'lowdb.json'), JSON.stringify(stored));
+  return found(['--page-only', 'lowdb']);
+}
+
+describe('npm run found', () => {
+  it('has written docs/found.md from the stored runs', () => {
+    cpSync(join(root, 'bench/found/results'), folder, { recursive: true });
+    expect(found(['--page-only'])).toMatchObject({ status: 0, stderr: '' });
+    expect(page()).toBe(readFileSync(join(root, 'docs/found.md'), 'utf8'));
+  });
+
+  it('fails if the runs are invalid for another reason than the bug', () => {
+    const { status, stderr } = withChanged('bug', { kinds: 'no-progress' });
+    expect([status, stderr]).toEqual([1, expect.stringContaining('lowdb: the bug was not found')]);
+    expect(page()).toContain('| 0 of ');
+  });
+
+  it('fails if a control is unknown', () => {
+    const { status, stderr } = withChanged('control', { valid: 'unknown' });
+    expect([status, stderr]).toEqual([1, expect.stringContaining('the control with seed 1 is not valid')]);
+    expect(page()).toContain('unknown**');
+  });
+
+  it('does not credit a default run whose control fails in the same way', () => {
+    withChanged('defaultControl', { valid: false, kinds: 'node-crash' });
+    expect(page()).toContain('| no |');
+  });
+
+  it('does not show the runs of another command', () => {
+    withChanged('bug', { command: 'raft-chaos run' });
+    expect(page()).not.toContain('lowdb');
+  });
+
+  const chromium = isLong && needsChromium();
+  it.runIf(chromium)('measures a simulated row, and makes no run twice', { timeout: 300_000 }, () => {
+    const env = { ...process.env, RAFT_CHAOS_CHROMIUM: String(chromium) };
+    const words = ['--runs', '1', '--controls', '1', 'lowdb'];
+    expect(found(['--part', 'bug', ...words], env).stdout).toMatch(/^lowdb, bug, seed 1, .*\n$/);
+    expect(existsSync(join(folder, 'found/lowdb.webp'))).toBe(true);
+    const resumed = found(['--part', 'bug', '--part', 'control', ...words], env);
+    expect(resumed).toMatchObject({ status: 0, stdout: expect.stringMatching(/^lowdb, control, seed 1, .*\n$/) });
+    expect(page()).toMatch(/\| 1 of 1, \d+ s \| 1 of 1 valid \(10 simulations each\) \| not run \|/);
+  });
+});
