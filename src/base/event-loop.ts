@@ -16,3 +16,11 @@ export interface EventLoop {
   /** Freezes virtual time until the returned function is called. Use it for work that happens in real time, such as on another thread. */
   hold(): () => void;
 }
+
+/**
+ * Unwinds the stack of a process that has ended in the middle of an event, by `process.exit` or by a power cut during a synchronous disk call. Code
+ * that catches it runs on, but no longer reaches the disk, the network or the log.
+ */
+export class ProcessEnded extends Error {
+  override readonly name = 'ProcessEnded';
+}

@@ -1,7 +1,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import { dirname } from 'node:path';
 import type { Clock } from '../base/clock.ts';
-import type { EventLoop } from '../base/event-loop.ts';
+import { type EventLoop, ProcessEnded } from '../base/event-loop.ts';
 import type { FileSystem } from '../base/file-system.ts';
 import type { Random } from '../base/random.ts';
 import type { Sockets } from '../base/sockets.ts';
@@ -314,11 +314,6 @@ export class HostedProcess {
 /** Closes every connection's HTTP parser. Otherwise Node would retain each parser and everything it references. */
 function closeParsers(streams: Iterable<{ readonly parser?: { close(): void } | null }>): void {
   for (const { parser } of streams) parser?.close();
-}
-
-/** Thrown by `process.exit` to stop any further program code from running. */
-export class ProcessEnded extends Error {
-  override readonly name = 'ProcessEnded';
 }
 
 /** Returns an error's stack trace without this package's frames, which are irrelevant to the program. */

@@ -1,7 +1,8 @@
 import { EventEmitter } from 'node:events';
 import { constants } from 'node:os';
 import { Readable, Writable } from 'node:stream';
-import { type HostedProcess, ProcessEnded } from './hosted-process.ts';
+import { ProcessEnded } from '../base/event-loop.ts';
+import type { HostedProcess } from './hosted-process.ts';
 
 /** A program's startup parameters. */
 export interface ProgramStart {

@@ -39,17 +39,22 @@ export function tracedFiles(machine: Pick<ProgramMachine, 'node' | 'files' | 'tr
   const underWay = new Set<Call>();
   machine.eventLoop.onEnd(() => {
     for (const call of underWay) record(call, undefined, 'interrupted');
+    underWay.clear();
   });
   return {
     provide: files.provide,
     now: (name, ...given) => {
+      const call = { name, given };
+      underWay.add(call);
       try {
         const result = files.now(name, ...given);
-        record({ name, given }, result);
+        record(call, result);
         return result;
       } catch (error) {
-        record({ name, given }, undefined, (error as NodeJS.ErrnoException).code ?? 'EIO');
+        if (underWay.has(call)) record(call, undefined, (error as NodeJS.ErrnoException).code ?? 'EIO');
         throw error;
+      } finally {
+        underWay.delete(call);
       }
     },
     later: (name, given, done) => {

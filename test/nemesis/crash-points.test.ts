@@ -1,6 +1,10 @@
-import { expect, it } from 'vitest';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
 import { completeOptions } from '../../src/controller/options.ts';
-import { simulateRun } from '../../src/controller/simulation.ts';
+import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
+import { preparedSystem } from '../../src/controller/user-module.ts';
+import type { SystemDefinition } from '../../src/system/definition.ts';
+import { TestedNode } from '../../src/system/tested-node.ts';
 
 it('cuts the power of a single node before its first call to the disk, then before the second, and so on', async () => {
   const nemeses = ['power:target=all:call=1:every=3:for=1'];
@@ -10,4 +14,48 @@ it('cuts the power of a single node before its first call to the disk, then befo
   const calls = begun.map(({ value }) => (value as { target: { call: number } }).target.call);
   expect(calls.length).toBeGreaterThan(2);
   expect(calls).toEqual(calls.map((_, place) => place + 1));
+});
+
+describe('a simulated program that makes synchronous calls', () => {
+  const runOf = async (save: 'in-place' | 'by-rename', nemeses: readonly string[]) => {
+    const store: SystemDefinition = {
+      ...{ name: 'store', program: join(import.meta.dirname, 'programs/sync-store.mjs'), port: 80, nodes: 1 },
+      environment: () => ({ SAVE: save }),
+      clients: {
+        requests: (node) => ({ request: (key) => node.post(`/${key}`, {}), effects: () => node.get<string[]>('/') }),
+      },
+    };
+    const system = await preparedSystem(store, store.name, null);
+    const options = completeOptions({ backend: 'sim', system, nemeses, timeLimitMs: 10_000, rate: 10 }, 1);
+    return [options, { system: system.definition, traced: false }] as const;
+  };
+
+  it.each([
+    [1, 'write of /data/keys.new', [[]]],
+    [2, 'fdatasync of /data/keys.new', [[]]],
+    [3, 'rename of /data/keys.new', [[]]],
+    [4, 'sync-directory of /data', [[], ['a']]],
+  ])('ends before call %i, the %s, even if it catches errors', async (call, what, possibleKeys) => {
+    const cluster = createSimulation(...(await runOf('by-rename', [])));
+    const node = new TestedNode('n1', cluster, 500);
+    const scenario = async (): Promise<void> => {
+      await cluster.start();
+      const stopped = cluster.power.cutBefore('n1', call, 1000);
+      await expect(node.post('/a', {})).rejects.toMatchObject({ code: 'timeout' });
+      expect(await stopped).toBe(what);
+      expect(await cluster.lastWords('n1')).toBe('');
+      await cluster.restart('n1');
+      await cluster.clock.promise((resolve) => cluster.clock.setTimer(100, () => resolve(null)));
+      expect(possibleKeys).toContainEqual(await node.get('/'));
+    };
+    await cluster.drive(scenario()).finally(() => cluster.stop());
+  });
+
+  it.each([
+    ['in-place', false],
+    ['by-rename', true],
+  ] as const)('and saves its file %s is valid at each crash point: %s', async (save, valid) => {
+    const { results } = await simulateRun(...(await runOf(save, ['power:call=1:every=1:for=0.2'])));
+    expect(results.valid, results.summary).toBe(valid);
+  });
 });

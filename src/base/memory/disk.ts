@@ -4,6 +4,7 @@ import type { Delays, DiskCounters, DiskImpairment, DiskOperationKind } from '..
 import { type Disk, type DiskFile, directoryInUse, writeThenSync } from '../disk.ts';
 import { diskPathNames } from '../disk-path.ts';
 import { type Callback, ChaosError, failure, type Outcome, success } from '../errors.ts';
+import { ProcessEnded } from '../event-loop.ts';
 import type { FileSystem } from '../file-system.ts';
 import type { Random } from '../random.ts';
 import type { VirtualClock } from './clock.ts';
@@ -42,12 +43,13 @@ export interface MemoryDisk {
   /** Simulates a power loss. Pending calls are aborted as in `crash`, and then each unsynced change is randomly kept or lost. */
   powerLoss(random: Random): void;
   /**
-   * Makes the disk hang partway through a sequence of calls. Counting from now, the `call`-th mutating call (one-based) and all later mutating calls
-   * never complete. `stopped` receives the kind and path of that call. If `call` is 0, subsequent calls complete normally again.
+   * Stops a process partway through a sequence of calls. Counting from now, the `call`-th mutating call (one-based) and all later ones have no
+   * effect. `kill` receives the kind and path of that call, and must kill the process. Returns a function that cancels the stop.
    *
-   * Synchronous calls are counted but never hang, because a simulated process cannot be suspended in the middle of an event.
+   * If the call is asynchronous, the process first finishes its current event. If it is synchronous, the process is killed during the call, which
+   * then throws `ProcessEnded`.
    */
-  stopAt(call: number, stopped?: (what: string) => void): void;
+  stopAt(call: number, kill: (what: string) => void): () => void;
   /**
    * Applies an impairment, such as slow or failing calls, until `mend` is called with the same `fault` name. Several impairments can be active at
    * once.
@@ -128,12 +130,21 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
     }
   };
 
-  let stop: { callsLeft: number; readonly stopped: (what: string) => void } | null = null;
-  /** Counts a mutating call, and returns true if it must hang because the call number set by `stopAt` has been reached. */
+  let stop: { callsLeft: number; what: string; readonly kill: (what: string) => void } | null = null;
+  const killAtStop = (): void => {
+    if (stop === null || stop.callsLeft > 0) return;
+    const { what, kill } = stop;
+    stop = null;
+    kill(what);
+  };
+  /** Counts a mutating call, and returns true if it must have no effect because the call number set by `stopAt` has been reached. */
   const isStopped = ({ kind, path }: DiskOperation): boolean => {
     if (stop === null || harmless.includes(kind)) return false;
     stop.callsLeft -= 1;
-    if (stop.callsLeft === 0) stop.stopped(`${kind} of ${path}`);
+    if (stop.callsLeft === 0) {
+      stop.what = `${kind} of ${path}`;
+      clock.schedule(0, killAtStop);
+    }
     return stop.callsLeft <= 0;
   };
 
@@ -170,8 +181,8 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
       clock.schedule(durationNs, end);
     };
   const performNow = <T>(process: VirtualProcess, operation: FileOperation<T>): T => {
-    assert(process.alive, () => `a dead process makes no calls: ${operation.kind} ${operation.path}`);
-    isStopped(operation);
+    if (process.alive && isStopped(operation)) killAtStop();
+    if (!process.alive) throw new ProcessEnded('the process has ended');
     const { durationNs, isSlowed, finish } = begin(operation);
     took(operation.kind, isSlowed, durationNs);
     process.wait(durationNs);
@@ -201,8 +212,11 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
       counters.lostWrites += lost;
       counters.tornWrites += torn;
     },
-    stopAt: (call, stopped = () => undefined) => {
-      stop = call === 0 ? null : { callsLeft: call, stopped };
+    stopAt: (call, kill) => {
+      stop = { callsLeft: call, what: '', kill };
+      return () => {
+        stop = null;
+      };
     },
     impair: (fault, impairment) => impairments.add(fault, impairment),
     mend: (fault) => {

@@ -461,12 +461,12 @@ export class SimCluster implements Cluster {
     return this.clock.promise((resolve) => {
       const end = (stoppedAt: string | null): void => {
         late.cancel();
-        node.host.disk.stopAt(0);
+        cancelStop();
         node.cutPower();
         resolve(stoppedAt);
       };
       const late = this.clock.setTimer(patienceMs, () => end(null));
-      node.host.disk.stopAt(call, (stoppedAt) => this.#world.clock.schedule(0, () => end(stoppedAt)));
+      const cancelStop = node.host.disk.stopAt(call, end);
     });
   }
 
