@@ -78,7 +78,7 @@ export function postgres(options: PostgresOptions = {}): Required<Pick<Dependenc
           ? (await import('./postgres/installed/simulate.ts')).simulateInstalledPostgres
           : (await import('./postgres/simulate.ts')).simulatePostgres,
       );
-      await simulate(machine, { port, database, user, sql, settings, isDurable });
+      await simulate(machine, { port, content: { database, user, sql }, settings, isDurable });
     },
   };
 }

@@ -8,7 +8,8 @@ export interface FirstContent {
   readonly sql: string;
 }
 
-export interface DescribedServer extends FirstContent {
+export interface DescribedServer {
+  readonly content: FirstContent;
   readonly port: number;
   readonly settings: Readonly<Record<string, string>>;
   /** Whether a server with these settings keeps every commit through kills and power cuts. */

@@ -13,7 +13,7 @@ const idle: PostgresEngine[] = [];
 /** Starts a PostgreSQL server on a simulated machine. Resolves once the server is accepting connections. */
 export async function simulatePostgres(
   machine: SimulatedMachine,
-  { port, settings, isDurable: _, ...content }: DescribedServer,
+  { port, settings, content }: DescribedServer,
 ): Promise<void> {
   const { clock, eventLoop, files } = machine;
   const random = machine.random.fork(`postgres on ${machine.node}, start ${machine.start}`);

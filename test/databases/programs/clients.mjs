@@ -1,15 +1,7 @@
 // Several clients of one server. Each line that it prints is a fact of PostgreSQL's documentation.
 import { setTimeout as sleep } from 'node:timers/promises';
-import pg from 'pg';
+import { connect, oneOf, say } from './queries.mjs';
 
-const connect = async (options = {}) => {
-  const client = new pg.Client({ host: 'db', user: 'postgres', ...options });
-  client.on('error', () => undefined);
-  await client.connect();
-  return client;
-};
-const say = (what, value) => console.log(`${what}: ${JSON.stringify(value)}`);
-const oneOf = async (client, text, values) => Object.values((await client.query(text, values)).rows[0])[0];
 const codeOf = (promise) =>
   promise.then(
     () => 'no error',

@@ -1,15 +1,8 @@
 // Transactions that overlap, and timeouts. Each line that it prints, but the last, is a fact of PostgreSQL's documentation.
 import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
+import { connect, oneOf, say } from './queries.mjs';
 
-const connect = async (options = {}) => {
-  const client = new pg.Client({ host: 'db', user: 'postgres', ...options });
-  client.on('error', () => undefined);
-  await client.connect();
-  return client;
-};
-const say = (what, value) => console.log(`${what}: ${JSON.stringify(value)}`);
-const oneOf = async (client, text, values) => Object.values((await client.query(text, values)).rows[0])[0];
 /** Resolves to the outcome of a query, and the tenths of a second that it took. */
 const timed = async (promise) => {
   const startMs = Date.now();

@@ -13,7 +13,7 @@ import { PostgresRelay } from './relay.ts';
  */
 export async function simulateInstalledPostgres(
   machine: SimulatedMachine,
-  { port, settings, isDurable, ...content }: DescribedServer,
+  { port, settings, isDurable, content }: DescribedServer,
 ): Promise<void> {
   const random = machine.random.fork(`postgres on ${machine.node}, start ${machine.start}`);
   const instance = await inRealTime(machine, async () => {
