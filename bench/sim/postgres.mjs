@@ -2,10 +2,11 @@
  * How fast three services with PostgreSQL (PGlite) are simulated: the repaired order service, for 10 simulated seconds a run.
  *
  *   npm run build && npm install --prefix examples/orders --ignore-scripts
- *   node bench/sim/postgres.mjs first [REQUESTS_PER_SECOND]          the first `runChaos` of a process in vitest; the goal is 3 s
- *   node bench/sim/postgres.mjs swarm [REQUESTS_PER_SECOND] [RUNS]   a swarm on all cores; the goal is 300 runs a minute on two
+ *   node bench/sim/postgres.mjs first [REQUESTS_PER_SECOND]                    the first `runChaos` of a process in vitest; the goal is 3 s
+ *   node bench/sim/postgres.mjs swarm [REQUESTS_PER_SECOND] [RUNS] [NEMESIS]   a swarm on all cores; the goal is 300 runs a minute on two
  *
- * Both print processor time beside real time, because it says more on a busy machine. The default is 10 requests a second.
+ * Both print processor time beside real time, because it says more on a busy machine. The default is 10 requests a second, with drawn faults.
+ * The trial from which the goal comes had 120 queries a run and no faults, as `swarm 6 200 none` has, but neither HTTP nor Express.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -14,7 +15,7 @@ import { join } from 'node:path';
 
 const root = join(import.meta.dirname, '../..');
 const system = join(root, 'examples/orders.ts');
-const [part = 'first', rate = '10', runs = '200'] = process.argv.slice(2);
+const [part = 'first', rate = '10', runs = '200', nemesis] = process.argv.slice(2);
 const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-bench-'));
 
 function first() {
@@ -39,6 +40,7 @@ async function swarm() {
   const status = await runCommandLine([
     ...['run', '--system', system, '--option', 'keys=unique', '--backend', 'sim', '--runs-dir', folder],
     ...['--time-limit', '10', '--rate', rate, '--seed', '1', '--seeds', runs],
+    ...(nemesis === undefined ? [] : ['--nemesis', nemesis]),
   ]);
   // After an invalid or failed run, the swarm ends early, so the figures would be wrong.
   if (status === 1 || status > 2) return status;
