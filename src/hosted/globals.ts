@@ -35,8 +35,18 @@ export const globalNames = [
 
 type GlobalName = (typeof globalNames)[number];
 
-/** The global classes that come from undici, the package that implements `fetch`. */
-const webNames = ['Headers', 'Request', 'Response', 'FormData', 'WebSocket', 'EventSource'] as const;
+/**
+ * The global classes that come from undici, the package that implements `fetch`, and the file that exports each. The classes that need no network
+ * are loaded without the rest, because some programs only probe them, as `pg` does at each start.
+ */
+const webClassFiles = {
+  Headers: 'lib/web/fetch/headers.js',
+  Response: 'lib/web/fetch/response.js',
+  FormData: 'lib/web/fetch/formdata.js',
+  Request: 'index.js',
+  WebSocket: 'index.js',
+  EventSource: 'index.js',
+} as const;
 
 export type HostedGlobals = { readonly [name in GlobalName]?: unknown } & {
   readonly [name in 'setTimeout' | 'setInterval' | 'setImmediate']: (...values: never[]) => unknown;
@@ -46,8 +56,8 @@ interface Parts {
   readonly process: NodeJS.Process;
   readonly timers: HostedTimers;
   readonly crypto: object;
-  /** Loads undici, the package that Node uses to implement `fetch`. */
-  readonly undici: () => Record<string, unknown>;
+  /** Loads a file of undici, the package that Node uses to implement `fetch`. */
+  readonly undici: (file: string) => Record<string, unknown>;
 }
 
 export function hostedGlobals(hosted: HostedProcess, { process, timers, crypto, undici }: Parts): HostedGlobals {
@@ -60,11 +70,11 @@ export function hostedGlobals(hosted: HostedProcess, { process, timers, crypto, 
       return Reflect.defineProperty(target, name, property);
     },
   });
-  const web = (): Record<string, unknown> => {
+  const web = (file: string): Record<string, unknown> => {
     // If this global is set while undici loads, undici identifies itself as `node` in request headers.
     Reflect.set(globalThis, '__UNDICI_IS_NODE__', true);
     try {
-      return undici();
+      return undici(file);
     } finally {
       Reflect.deleteProperty(globalThis, '__UNDICI_IS_NODE__');
     }
@@ -85,14 +95,14 @@ export function hostedGlobals(hosted: HostedProcess, { process, timers, crypto, 
     WebAssembly: immediateWebAssembly(),
     MessageChannel: refusedFunction('MessageChannel'),
     BroadcastChannel: refusedFunction('BroadcastChannel'),
-    fetch: (...given: readonly unknown[]) => Reflect.apply(web()['fetch'] as () => unknown, undefined, given),
+    fetch: (...given: readonly unknown[]) => Reflect.apply(web('index.js')['fetch'] as () => unknown, undefined, given),
   };
   for (const [name, value] of Object.entries(values)) setOwn(own, name, value);
-  for (const name of webNames)
+  for (const [name, file] of Object.entries(webClassFiles))
     setOwn(
       own,
       name,
-      loadedLater(() => web()[name] as Constructor),
+      loadedLater(() => web(file)[name] as Constructor),
     );
   // undici stores its settings in these globals, so each program needs its own copies.
   for (const name of ['undici.globalDispatcher.1', 'undici.globalDispatcher.2', 'undici.globalOrigin.1'])

@@ -229,7 +229,7 @@ export class HostedSocket extends adoptingClass(Duplex) {
       this.#refreshTimers();
       this.#written += chunk.length;
       this.#trace('sent', kernel, chunk);
-      kernel.write(Uint8Array.from(chunk));
+      kernel.write(new Uint8Array(chunk));
       if (kernel.bufferedBytes === 0) done();
       else this.#drained = AsyncResource.bind(done);
     });

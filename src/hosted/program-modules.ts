@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
 import { basename, dirname, sep } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -38,22 +37,36 @@ export interface ProgramModulesOptions {
   readonly given?: ReadonlyMap<string, unknown>;
 }
 
-/** Resolved import paths, keyed by importer and specifier. All processes on this thread share this cache, because resolution is slow. */
-const imported = new Map<string, string>();
-/** Each module's real `require`, used to resolve packages. */
-const realRequires = new Map<string, NodeJS.Require>();
+/** The facts that all copies of a module have in common. */
+interface ModuleFacts {
+  /** The module's real `require`, used to resolve packages. */
+  readonly realRequire: NodeJS.Require;
+  /** The resolved paths of its imports, keyed by specifier. */
+  readonly imported: Map<string, string>;
+  readonly folder: string;
+  /** Whether the module is part of the program's own code, and not of a package. */
+  readonly isOwn: boolean;
+}
 
-function realRequire(importer: string): NodeJS.Require {
-  return entryOf(realRequires, importer, () => createRequire(importer));
+/** All processes on this thread share this cache, because a program may load hundreds of modules at each of its starts. */
+const facts = new Map<string, ModuleFacts>();
+
+function factsOf(file: string): ModuleFacts {
+  return entryOf(facts, file, () => {
+    const folder = dirname(file);
+    const isOwn = !folder.split(sep).includes('node_modules') && !folder.startsWith(builtFolder);
+    return { realRequire: createRequire(file), imported: new Map(), folder, isOwn };
+  });
 }
 
 function fileOf(id: string, importer: string): string {
   const path = id.startsWith('file:') ? fileURLToPath(id) : id;
+  const { realRequire } = factsOf(importer);
   try {
-    return realRequire(importer).resolve(path);
+    return realRequire.resolve(path);
   } catch (error) {
     // This version of Node lacks the module. Let Node throw its usual error, which packages recognize.
-    if (id.startsWith('node:')) realRequire(importer)(id);
+    if (id.startsWith('node:')) realRequire(id);
     // Node's `require` cannot resolve TypeScript files or ESM-only packages, so fall back to the `import` resolution rules.
     const found = translator.esmResolve(path, { parentURL: pathToFileURL(importer).href, try: true });
     if (found === undefined) throw error;
@@ -75,7 +88,7 @@ export class ProgramModules {
 
   /** Creates the `require` function for the module `importer`. */
   requireFrom(importer: string): NodeJS.Require {
-    const { resolve, extensions } = realRequire(importer);
+    const { resolve, extensions } = factsOf(importer).realRequire;
     const require = (id: string): unknown => this.#known(id) ?? this.#load(this.#resolve(id, importer), null);
     return Object.assign(require, {
       resolve: Object.assign((id: string) => (isBuiltin(id) ? id : this.#resolve(id, importer)), {
@@ -140,7 +153,7 @@ export class ProgramModules {
   }
 
   #resolve(id: string, importer: string): string {
-    return entryOf(imported, `${importer}\0${id}`, () => fileOf(id, importer));
+    return entryOf(factsOf(importer).imported, id, () => fileOf(id, importer));
   }
 
   #load(file: string, parent: ProgramModule | null): unknown {
@@ -163,7 +176,7 @@ export class ProgramModules {
       exports: {},
       id: file,
       filename: file,
-      path: dirname(file),
+      path: factsOf(file).folder,
       loaded: false,
       children: [],
       paths: require.resolve.paths('') ?? [],
@@ -183,13 +196,13 @@ export class ProgramModules {
   }
 
   #readJson(module: ProgramModule): void {
-    module.exports = JSON.parse(readFileSync(module.filename, 'utf8'));
+    module.exports = JSON.parse(programSource(module.filename).text);
   }
 
   #runCode(module: ProgramModule, require: NodeJS.Require, mustBeSync: boolean): unknown {
     const { filename, path, exports } = module;
     const { globals, reached } = this.#options;
-    const isWatched = reached !== null && !path.split(sep).includes('node_modules') && !path.startsWith(builtFolder);
+    const isWatched = reached !== null && factsOf(filename).isOwn;
     const codeWith = programCode(filename, { mustBeSync, isWatched });
     const code = codeWith(...globalNames.map((name) => globals[name]));
     const reported = new Set<number>();

@@ -44,14 +44,16 @@ interface CodeKind {
 
 // Sources and compiled code are shared by all processes on this thread.
 const sources = new Map<string, ProgramSource>();
-const codes = new Map<string, ProgramCode>();
+/** The code of each file, keyed by its kind and then by its path. A single key would have to be built and hashed at each use. */
+const codes = new Map<number, Map<string, ProgramCode>>();
 
 export function programSource(file: string): ProgramSource {
   return entryOf(sources, file, () => readSource(file));
 }
 
 export function programCode(file: string, kind: CodeKind): ProgramCode {
-  return entryOf(codes, `${kind.mustBeSync} ${kind.isWatched} ${file}`, () => compile(file, kind));
+  const ofKind = entryOf(codes, 2 * Number(kind.mustBeSync) + Number(kind.isWatched), () => new Map());
+  return entryOf(ofKind, file, () => compile(file, kind));
 }
 
 /** Detects an ES module by its syntax. Node does the same when a package does not declare its module type. */

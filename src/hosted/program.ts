@@ -51,7 +51,7 @@ export class Program {
       process,
       timers,
       crypto: crypto.webcrypto,
-      undici: () => requireFrom(undiciFile)(undiciFile) as Record<string, unknown>,
+      undici: (file) => requireFrom(undiciFile)(`./${file}`) as Record<string, unknown>,
     });
     hosted.globals = globals;
     const modules = new ProgramModules({
