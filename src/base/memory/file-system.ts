@@ -1,6 +1,7 @@
 import type { Clock } from '../clock.ts';
 import { type Callback, ChaosError } from '../errors.ts';
 import type { DiskImage, FileCalls, FileStatus, FileSystem, OpenHow } from '../file-system.ts';
+import { entryOf } from '../multimap.ts';
 import {
   type FileOperation,
   findAny,
@@ -15,10 +16,12 @@ import {
 import { findDirectory, type Stored, StoredDirectory, StoredFile } from './file-tree.ts';
 import { wallOriginMs } from './host-time.ts';
 
+type KeptStatus = { -readonly [Name in keyof FileStatus]: FileStatus[Name] };
+
 /** The files shared by all processes on a machine, and their metadata. A power loss does not affect timestamps or permissions. */
 export class FileStore {
   readonly root: StoredDirectory;
-  readonly #statuses = new WeakMap<Stored, Omit<FileStatus, 'bytes'>>();
+  readonly #statuses = new WeakMap<Stored, KeptStatus>();
   readonly #provided = new Set<string>();
   #lastInode = 1;
 
@@ -27,26 +30,35 @@ export class FileStore {
   }
 
   statusOf(stored: Stored): FileStatus {
-    return { ...this.set(stored, {}), bytes: stored instanceof StoredDirectory ? 4096 : stored.size };
+    const status = this.#statusOf(stored);
+    if (stored instanceof StoredFile) status.bytes = stored.size;
+    return { ...status };
   }
 
-  /** Updates a file's status and returns the new status. */
-  set(stored: Stored, changes: Partial<FileStatus>): Omit<FileStatus, 'bytes'> {
-    const status = { ...(this.#statuses.get(stored) ?? this.#firstStatus(stored)), ...changes };
-    this.#statuses.set(stored, status);
-    return status;
+  set(stored: Stored, changes: Partial<FileStatus>): void {
+    Object.assign(this.#statusOf(stored), changes);
   }
 
-  #firstStatus(stored: Stored): Omit<FileStatus, 'bytes'> {
-    this.#lastInode += 1;
-    const isDirectory = stored instanceof StoredDirectory;
-    return {
-      ...{ isDirectory, inode: this.#lastInode, mode: isDirectory ? 0o755 : 0o644, userId: 0, groupId: 0 },
-      isSocket: false,
-      // Files that are on the simulated disk from the start get fixed timestamps. Their real timestamps differ between machines and would make runs
-      // irreproducible.
-      ...{ readMs: wallOriginMs, writtenMs: wallOriginMs, changedMs: wallOriginMs, createdMs: wallOriginMs },
-    };
+  #statusOf(stored: Stored): KeptStatus {
+    return entryOf(this.#statuses, stored, () => {
+      this.#lastInode += 1;
+      const isDirectory = stored instanceof StoredDirectory;
+      return {
+        isDirectory,
+        isSocket: false,
+        bytes: 4096,
+        inode: this.#lastInode,
+        mode: isDirectory ? 0o755 : 0o644,
+        userId: 0,
+        groupId: 0,
+        // Files that are on the simulated disk from the start get fixed timestamps. Their real timestamps differ between machines and would make
+        // runs irreproducible.
+        readMs: wallOriginMs,
+        writtenMs: wallOriginMs,
+        changedMs: wallOriginMs,
+        createdMs: wallOriginMs,
+      };
+    });
   }
 
   provide(path: string, image: DiskImage): void {
@@ -223,7 +235,9 @@ function operationsOn(store: FileStore, clock: Clock, claimRoom: () => void): Op
       };
     },
     status: (file) => ({
-      ...{ kind: 'list', path: pathOf(file), byteCount: 0 },
+      kind: 'list',
+      path: pathOf(file),
+      byteCount: 0,
       effect: () => store.statusOf(locate(file)),
     }),
     setStatus: (file, changes) => {

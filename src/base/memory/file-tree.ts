@@ -65,10 +65,10 @@ export class StoredFile {
 
   #readImage(): void {
     if (this.#image === null) return;
-    const original = { kind: 'write', position: 0, bytes: this.#image.read() } as const;
+    const original = this.#image.read();
     this.#image = null;
-    this.#cached.apply(original);
-    this.#durable.apply(original);
+    this.#cached = new Extent(original);
+    this.#durable = new Extent(original);
   }
 
   /** Marks the first `count` changes as durable. */
@@ -120,8 +120,7 @@ export class StoredFile {
       if (kept === 0) loss.lost += 1;
       else if (kept < parts.length) loss.torn += 1;
     }
-    this.#cached = new Extent();
-    this.#cached.apply({ kind: 'write', position: 0, bytes: this.#durable.content() });
+    this.#cached = new Extent(this.#durable.content());
   }
 
   #forget(count: number): FileChange[] {
@@ -158,8 +157,16 @@ function sectorsOf(change: FileChange): readonly FileChange[] {
 
 /** A growable byte array. Gaps are zero-filled. */
 class Extent {
-  #bytes = new Uint8Array(0);
-  #length = 0;
+  #bytes: Uint8Array;
+  #length: number;
+  /** Whether `#bytes` is still the array that the constructor was given. It is copied before the first change. */
+  #isShared = true;
+
+  constructor(first: Uint8Array = new Uint8Array(0)) {
+    // Make a plain view, because `slice` of a `Buffer` does not copy.
+    this.#bytes = new Uint8Array(first.buffer, first.byteOffset, first.length);
+    this.#length = first.length;
+  }
 
   get size(): number {
     return this.#length;
@@ -172,11 +179,13 @@ class Extent {
   flipBit(byteAt: number, bit: number): boolean {
     const byte = byteAt < this.#length ? this.#bytes[byteAt] : undefined;
     if (byte === undefined) return false;
-    this.#bytes[byteAt] = byte ^ (1 << bit);
+    this.apply({ kind: 'write', position: byteAt, bytes: Uint8Array.of(byte ^ (1 << bit)) });
     return true;
   }
 
   apply(change: FileChange): void {
+    if (this.#isShared) this.#bytes = this.#bytes.slice();
+    this.#isShared = false;
     if (change.kind === 'write') {
       const end = change.position + change.bytes.length;
       if (end > this.#length) this.#resize(end);

@@ -9,6 +9,7 @@ import { type FirstContent, firstContentUs } from './content.ts';
 import { dataPath, type EngineWorld, importPglite, PostgresEngine, pgliteVersion } from './engine.ts';
 import type { MemoryNode, ModuleFiles } from './module.ts';
 import { sessionFunctions } from './session-functions.ts';
+import { sqlText } from './statements.ts';
 
 /** A server's files, keyed by path relative to the data directory. Each directory precedes its contents. A null value denotes a directory. */
 type DataFiles = ReadonlyMap<string, Uint8Array | null>;
@@ -36,19 +37,22 @@ export async function keepEmptyServer(): Promise<void> {
 }
 
 function filled(files: DataFiles, { database, user, sql }: FirstContent, engine: PostgresEngine): DataFiles {
-  const first = [
-    ...(database === 'postgres' ? [] : [`create database "${database.replaceAll('"', '""')}" template postgres`]),
-    // Rename the superuser directly in the catalog. `alter role` cannot rename the current user, and this server always runs as the superuser.
-    ...(user === 'postgres' ? [] : [`update pg_authid set rolname = '${user.replaceAll("'", "''")}' where oid = 10`]),
+  // Rename the database and the superuser directly in the catalog, because `alter` cannot rename those of its own session. A second database would
+  // add hundreds of files, which the server goes through at each start.
+  const statements = [
+    ...(database === 'postgres'
+      ? []
+      : [`update pg_database set datname = ${sqlText(database)} where datname = 'postgres'`]),
+    ...(user === 'postgres' ? [] : [`update pg_authid set rolname = ${sqlText(user)} where oid = 10`]),
+    ...(sql.trim() === '' ? [] : [sql]),
   ];
-  const made = first.length === 0 ? files : changed(files, 'postgres', first, engine);
-  return sql.trim() === '' ? made : changed(made, database, [sql], engine);
+  return statements.length === 0 ? files : changed(files, statements, engine);
 }
 
 /** Starts a server on these files, runs the SQL and returns the resulting files. The given files must not be used afterwards. */
-function changed(files: DataFiles, database: string, sql: readonly string[], engine: PostgresEngine): DataFiles {
+function changed(files: DataFiles, sql: readonly string[], engine: PostgresEngine): DataFiles {
   const mount = (FS: ModuleFiles) => mountInMemory(FS, files);
-  engine.start({ world: worldInAdvance(), database, settings: {}, mount });
+  engine.start({ world: worldInAdvance(), database: 'postgres', settings: {}, mount });
   for (const statements of sql) {
     engine.prepareFor(statements);
     engine.query(statements);
@@ -78,7 +82,7 @@ async function emptyServer(engine: PostgresEngine): Promise<DataFiles> {
   const kept = join(import.meta.dirname, `empty-server-${pgliteVersion()}.br`);
   const bytes = await readFile(kept).catch(() => null);
   if (bytes !== null) return deserialize(await promisify(brotliDecompress)(bytes)) as DataFiles;
-  const made = changed(await initialized(), 'postgres', [sessionFunctions, ...unusedDatabase], engine);
+  const made = changed(await initialized(), [sessionFunctions, ...unusedDatabase], engine);
   const params = { [constants.BROTLI_PARAM_QUALITY]: 5, [constants.BROTLI_PARAM_LGWIN]: 24 };
   const compressed = await promisify(brotliCompress)(serialize(made), { params });
   // Write to a temporary file and rename it, because other threads may be writing the same cache file. A failed write is ignored: if this directory

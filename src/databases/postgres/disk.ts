@@ -118,10 +118,15 @@ export function mountFiles(FS: ModuleFiles, files: FileSystem, path: string, fai
 function howOf(flags: number): OpenHow {
   const access = flags & 3;
   return {
-    ...{ reads: access !== 1, writes: access !== 0, mode: fileMode },
+    reads: access !== 1,
+    writes: access !== 0,
+    mode: fileMode,
     // These flags are always off, because Emscripten implements them itself. It creates and truncates files with separate calls, and seeks to the end
     // before appending.
-    ...{ creates: false, mustBeNew: false, empties: false, appends: false },
+    creates: false,
+    mustBeNew: false,
+    empties: false,
+    appends: false,
     syncs: (flags & syncsFlag) !== 0,
   };
 }
@@ -132,8 +137,18 @@ function howOf(flags: number): OpenHow {
  */
 function attributesOf({ isDirectory, inode, bytes, readMs, writtenMs, changedMs }: FileStatus) {
   return {
-    ...{ dev: 1, ino: inode, nlink: 1, uid: 0, gid: 0, rdev: 0, blksize: 4096, blocks: Math.ceil(bytes / 512) },
-    ...{ mode: isDirectory ? directoryMode : fileMode, size: bytes },
-    ...{ atime: new Date(readMs), mtime: new Date(writtenMs), ctime: new Date(changedMs) },
+    dev: 1,
+    ino: inode,
+    nlink: 1,
+    uid: 0,
+    gid: 0,
+    rdev: 0,
+    blksize: 4096,
+    blocks: Math.ceil(bytes / 512),
+    mode: isDirectory ? directoryMode : fileMode,
+    size: bytes,
+    atime: new Date(readMs),
+    mtime: new Date(writtenMs),
+    ctime: new Date(changedMs),
   };
 }

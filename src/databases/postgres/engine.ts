@@ -13,6 +13,8 @@ import { sessionFile } from './session-functions.ts';
 /** The server's data directory, both in the WebAssembly module and on the simulated disk. */
 export const dataPath = '/data/postgres';
 
+const sharedMemoryPath = '/dev/shm';
+
 /** The libraries to preload before a server starts. */
 const firstLibraries = ['plpgsql', 'dict_snowball'].map((name) => `/pglite/lib/postgresql/${name}.so`);
 
@@ -31,7 +33,7 @@ const readyStatus = 99;
  * How many bytes of a WebAssembly function's code must have been executed before V8 optimizes the function. With V8's default, optimizing PostgreSQL
  * takes seconds of processor time, which is more than it saves in most simulations.
  */
-const optimizeAfterBytes = 200_000_000;
+const optimizeAfterBytes = 1_000_000_000;
 
 /** Settings that make PostgreSQL run as a single process. They override the user's settings. */
 const ownSettings = {
@@ -141,6 +143,9 @@ export class PostgresEngine {
     module.HEAPU8.set(this.#memory);
     module.stackRestore(this.#stack);
     FS.streams.splice(0, FS.streams.length, ...this.#streams);
+    // A killed server leaves a megabyte of shared memory behind, in a file with a random name.
+    for (const name of FS.readdir(sharedMemoryPath))
+      if (name.startsWith('PostgreSQL.')) FS.unlink(`${sharedMemoryPath}/${name}`);
     this.#place.world = world;
     this.#unmount();
     this.#unmount = mount(FS);

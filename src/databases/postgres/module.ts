@@ -64,5 +64,6 @@ export interface ModuleFiles {
   lookupPath(path: string): { readonly node: MemoryNode };
   createDevice(directory: string, name: string, read: () => number): void;
   writeFile(path: string, content: Uint8Array, options?: { readonly canOwn: boolean }): void;
+  readdir(path: string): readonly string[];
   unlink(path: string): void;
 }
