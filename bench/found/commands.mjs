@@ -24,14 +24,18 @@ export function optionWords(options) {
   return Object.entries(options).map(([name, value]) => `--option ${name}=${value}`);
 }
 
-/** The seed of a row's run at a zero-based place. A swarm takes one seed for each simulation, so swarms begin far enough apart to share none. */
+/**
+ * The seed of a row's run at a zero-based place. A swarm takes one seed for each simulation, so swarms begin far enough apart to share none. A row
+ * without settings takes only the seeds that choose its default plan.
+ */
 export function seedOf(row, place) {
-  return 1 + place * (row.simulations ?? 1);
+  return row.settings === undefined ? row.plan + place * defaultRuns : 1 + place * (row.simulations ?? 1);
 }
 
-/** The seeds of `--seed 1 --seeds 5`. A swarm stops at its first failure. Runs in Docker do not, so they are made one by one. */
-export function defaultSeeds(row) {
-  return row.simulations === undefined ? Array.from({ length: defaultRuns }, (_, place) => place + 1) : [1];
+/** The seeds of `--seed 1 --seeds 5`, the most promising first. A swarm stops at its first failure. Runs in Docker do not, so they are made one by one. */
+export function defaultSeeds({ simulations, plan = 1 }) {
+  if (simulations !== undefined) return [1];
+  return [...new Set([plan, ...Array.from({ length: defaultRuns }, (_, place) => place + 1)])];
 }
 
 /** Returns the stored runs of each part, without those of a command that the row no longer has. */

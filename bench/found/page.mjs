@@ -1,4 +1,4 @@
-import { commandOf, defaultSeeds, findingDefault, isFind, optionWords } from './commands.mjs';
+import { commandOf, defaultSeeds, findingDefault, isFind, optionWords, seedOf } from './commands.mjs';
 
 /** Returns the text of docs/found.md. Each row comes with its measured runs. Rows whose bug was never run are left out. */
 export function pageOf(all) {
@@ -10,11 +10,11 @@ export function pageOf(all) {
   return `# Real bugs, found again
 
 ${found.length} anomalies of ${systems.size} unmodified systems, each found by one command. Five default runs find ${byDefault.length} of them. Not all are bugs: some are documented, and
-surprise people all the same. \`npm run found\` writes this page from [its runs](../bench/found/results).
+surprise people all the same. [The tutorial](tutorial.md) follows one to its cause. \`npm run found\` writes this page from [its runs](../bench/found/results).
 
 - **found**: the runs that showed this anomaly, and their median time until the verdict, without the start of containers. Measured ${range(runs.map(({ day }) => day))}, at a load of ${range(runs.map(({ loadPerCore }) => loadPerCore))} for each core.
 - **control**: the same command with a corrected version or a safe setting. A few valid runs do not prove it correct.
-- **default runs**: the first of \`--seed 1 --seeds 5\`, with only the system, its options and the workload given, that shows the anomaly while its control does not.
+- **default runs**: one of \`--seed 1 --seeds 5\`, with only the system, its options and the workload given, that shows the anomaly while its control does not.
 
 | system | anomaly, with its picture | report | found | control | default runs |
 | --- | --- | --- | --- | --- | --- |
@@ -26,7 +26,7 @@ In a clone, after \`npm run build && npm run redis\`. An example needs its packa
 
 | row | command | the control has |
 | --- | --- | --- |
-${rows.map((row) => `| ${row.name} | \`${commandOf(row, 'bug')}\` | \`${optionWords(row.correction).join(' ')}\` |`).join('\n')}
+${rows.map((row) => `| ${row.name} | \`${commandOf(row, 'bug')} --seed ${seedOf(row, 0)}\` | \`${optionWords(row.correction).join(' ')}\` |`).join('\n')}
 `;
 }
 
@@ -58,7 +58,7 @@ function defaultCell(row) {
   if (run !== undefined) return row.simulations === undefined ? `yes, run ${run.seed}` : 'yes';
   if (row.default.length === 0) return 'not run';
   const isComplete = row.default.length === defaultSeeds(row).length;
-  return isComplete ? 'no' : `not in the first ${row.default.length}`;
+  return isComplete ? 'no' : `not in ${row.default.length} of them`;
 }
 
 function median(numbers) {

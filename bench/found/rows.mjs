@@ -9,6 +9,7 @@
 //                what default runs get too; they get the workload without its options
 //   correction   the options by which the control differs
 //   settings     the faults and the load, which default runs do not get
+//   plan         the seed of the default run that is tried first, 1 to 5; without settings, that run is the row's command
 //   simulations  makes each run a swarm of so many simulations, instead of a run in Docker
 
 const lost = ['lost'];
@@ -50,7 +51,7 @@ export const rows = [
     workload: 'register',
     options: { version: '4.2.6', write: 'majority' },
     correction: { read: 'linearizable' },
-    settings: cutOffLeader,
+    plan: 1,
   },
   {
     ...mongodb,
@@ -61,7 +62,7 @@ export const rows = [
     standing: 'unsafe default',
     workload: 'append',
     correction: { read: 'snapshot', write: 'majority' },
-    settings: cutOffLeader,
+    plan: 1,
   },
   {
     ...postgres,
@@ -75,6 +76,7 @@ export const rows = [
     options: { version: '12.3' },
     correction: { version: 'debian' },
     settings: '--nemesis none --rate 2000 --concurrency 20 --readers 0 --time-limit 90',
+    plan: 2,
   },
   {
     ...postgres,
@@ -86,7 +88,7 @@ export const rows = [
     standing: 'documented',
     options: { isolation: 'repeatable-read', model: 'repeatable-read' },
     correction: { isolation: 'serializable' },
-    settings: '--nemesis none --rate 500 --time-limit 10',
+    plan: 1,
   },
   {
     ...postgres,
@@ -98,7 +100,7 @@ export const rows = [
     standing: 'documented',
     options: { synchronous_commit: 'off' },
     correction: { synchronous_commit: 'on' },
-    settings: '--nemesis kill:every=5:for=1 --time-limit 15',
+    plan: 1,
   },
   {
     name: 'mysql',
@@ -110,7 +112,7 @@ export const rows = [
     module: 'systems/mysql.ts',
     workload: 'append',
     correction: { isolation: 'serializable' },
-    settings: '--nemesis none --rate 300 --time-limit 10',
+    plan: 1,
   },
   {
     name: 'mariadb',
@@ -136,6 +138,7 @@ export const rows = [
     options: { version: '2.10.20' },
     correction: { version: '2.12.1' },
     settings: '--nemesis kill:target=all:at=3:for=1 --time-limit 20',
+    plan: 4,
   },
   {
     ...etcd,
@@ -149,6 +152,7 @@ export const rows = [
     options: { version: '3.4.3', renew: 'as-owner' },
     correction: { version: 'debian' },
     settings: '--nemesis none --rate 2 --op-timeout 15 --time-limit 20',
+    plan: 2,
   },
   {
     ...etcd,
@@ -161,7 +165,7 @@ export const rows = [
     workload: 'set',
     options: { sets: 'locked' },
     correction: { sets: 'fenced' },
-    settings: '--nemesis pause:target=one:every=5:for=4 --op-timeout 10 --time-limit 30',
+    plan: 3,
   },
   {
     ...etcd,
@@ -186,7 +190,7 @@ export const rows = [
     module: 'systems/consul.ts',
     workload: 'register',
     correction: { reads: 'consistent' },
-    settings: '--nemesis pause:target=leader:every=7:for=5 --time-limit 30',
+    plan: 3,
   },
   {
     name: 'rabbitmq',
@@ -199,7 +203,7 @@ export const rows = [
     workload: 'queue',
     options: { queue: 'mirrored', partitions: 'autoheal' },
     correction: { queue: 'quorum', partitions: 'pause_minority' },
-    settings: '--nemesis partition:shape=isolate-leader:at=3:for=20 --time-limit 30',
+    plan: 1,
   },
   {
     name: 'redis-sentinel',

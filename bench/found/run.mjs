@@ -1,6 +1,6 @@
 // Finds the known bugs of rows.mjs again, runs their controls, and writes docs/found.md. Each run is stored as soon as it has ended, and is not made
 // again, so a call goes on where an earlier one stopped. Calls for different rows may run side by side. NAME chooses rows, `--part` some of
-// bug, control and defaults, and `--again` first forgets their stored runs.
+// bug, control and defaults, and `--again` first forgets all stored runs of these rows.
 // Needs `npm run build`, `npm run redis`, Docker, micromamba, Go and Chromium. Exits with 1 if a bug is not found or a control is not valid.
 //
 //   node bench/found/run.mjs [--runs 3] [--controls 2] [--part PART]... [--again] [--page-only] [--results FOLDER] [--page FILE] [--runs-dir FOLDER] [NAME...]
@@ -41,6 +41,7 @@ for (const option of ['runs', 'controls']) {
 
 const problems = [];
 for (const row of rows.filter(({ name }) => positionals.length === 0 || positionals.includes(name))) {
+  if (values.again) store(row, {});
   try {
     for (const part of values['page-only'] ? [] : values.part) await parts[part](row);
   } catch (error) {
@@ -54,7 +55,6 @@ for (const problem of problems) process.stderr.write(`${problem}\n`);
 process.exitCode = problems.length === 0 ? 0 : 1;
 
 async function measureBug(row) {
-  forgetIfAsked(row, 'bug');
   let needsPicture = values.again || !existsSync(pictureOf(row));
   for (let place = 0; place < Number(values.runs); place++) {
     const run = runOf(row, 'bug', seedOf(row, place));
@@ -66,13 +66,11 @@ async function measureBug(row) {
 }
 
 function measureControl(row) {
-  forgetIfAsked(row, 'control');
   for (let place = 0; place < Number(values.controls); place++) runOf(row, 'control', seedOf(row, place));
 }
 
 /** Makes default runs until one finds the bug. */
 function measureDefaults(row) {
-  forgetIfAsked(row, 'default', 'defaultControl');
   for (const seed of defaultSeeds(row)) {
     if (isFind(row, runOf(row, 'default', seed))) runOf(row, 'defaultControl', seed);
     if (findingDefault(row, measuredOf(row, storedOf(row))) !== undefined) return;
@@ -91,12 +89,15 @@ function problemsOf(row) {
 
 /** Returns the stored run, or makes and stores it. Only a new run has a `folder`. */
 function runOf(row, part, seed) {
-  const stored = measuredOf(row, storedOf(row))[part].find((run) => run.seed === seed);
-  if (stored !== undefined) return stored;
-  installPackages(row);
-  const { folder, ...run } = execute(commandOf(row, part), seed, resolve(values['runs-dir'], row.name, part));
-  // Runs of a command that the row no longer has are dropped here.
+  const command = commandOf(row, part);
   const measured = measuredOf(row, storedOf(row));
+  const isWanted = (run) => run.command === command && run.seed === seed;
+  if (measured[part].some(isWanted)) return measured[part].find(isWanted);
+  installPackages(row);
+  // A row without settings has the same run in two parts.
+  const twin = Object.values(measured).flat().find(isWanted);
+  const { folder, ...run } = twin ?? execute(command, seed, resolve(values['runs-dir'], row.name, part));
+  // Runs of a command that the row no longer has are dropped here.
   store(row, { ...measured, [part]: [...measured[part], run] });
   process.stdout.write(`${row.name}, ${part}, seed ${seed}, ${run.seconds} s: ${run.summary} ${folder ?? ''}\n`);
   return { ...run, folder };
@@ -139,10 +140,6 @@ function installPackages({ module }) {
   if (!existsSync(join(cwd, 'package.json')) || existsSync(join(cwd, 'node_modules'))) return;
   const { status, stderr } = spawnSync('npm', ['ci', '--ignore-scripts'], { cwd, encoding: 'utf8' });
   if (status !== 0) throw new Error(`npm ci failed in ${cwd}: ${stderr}`);
-}
-
-function forgetIfAsked(row, ...names) {
-  if (values.again) store(row, { ...storedOf(row), ...Object.fromEntries(names.map((name) => [name, []])) });
 }
 
 function storedOf({ name }) {

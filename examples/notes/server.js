@@ -12,7 +12,8 @@ const writers = {
   'node-json-db': async () => {
     const { Config, JsonDB } = await import('node-json-db');
     const db = new JsonDB(new Config(path));
-    return { read: () => db.getObjectDefault('/all', null), write: (data) => db.push('/all', data) };
+    const read = async () => ((await db.exists('/all')) ? db.getData('/all') : null);
+    return { read, write: (data) => db.push('/all', data) };
   },
   'node-persist': async () => {
     const { default: storage } = await import('node-persist');
