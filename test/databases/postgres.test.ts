@@ -53,3 +53,11 @@ it('loses the last rows of a killed server if it commits before it has written t
   expect(Number(lost)).toBeGreaterThan(0);
   expect(Number(lost)).toBeLessThan(30);
 });
+
+it.runIf(isLong)('has the database that was described, and keeps no shared memory of killed servers', async () => {
+  const program = join(import.meta.dirname, 'programs/after-kills.mjs');
+  const described = { database: "o'shop", sql };
+  const lines = await besidePostgres(program, described);
+  expect(lines).toEqual([`database: "o'shop"`, 'rows: "0"', expect.stringMatching(/shared memory: "[1-9]"/)]);
+  expect(await besidePostgres(program, { ...described, ends: [[1500, 'crash']] })).toEqual(lines);
+});

@@ -1,0 +1,13 @@
+// Waits until the server has been killed and restarted, and says what it finds then.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { connect, oneOf, say } from './queries.mjs';
+
+await sleep(3000);
+const client = await connect({ database: "o'shop" });
+say('database', await oneOf(client, 'select current_database()'));
+say('rows', await oneOf(client, 'select count(*) from rows'));
+say(
+  'files of shared memory',
+  await oneOf(client, "select count(*) from pg_ls_dir('/dev/shm') as f where f like 'Postgre%'"),
+);
+await client.end();
