@@ -277,7 +277,8 @@ export class HostedProcess {
       this.#fail(error, 'uncaughtException');
       return;
     }
-    this.end(new Error(`the program has ended with status ${this.exitCode ?? 0}: ${why}`));
+    const { exitCode = 0 } = this;
+    this.end(Object.assign(new Error(`the program has ended with status ${exitCode}: ${why}`), { exitCode }));
   }
 
   /** Terminates the process immediately, without notifying the program. */

@@ -4,6 +4,7 @@ import { ChaosError } from '../../base/errors.ts';
 import { type ExitCause, outsideCulprit } from '../../checker/crashes.ts';
 import { type ClusterPlan, type PlannedNode, programOf, type SystemDefinition } from '../../system/definition.ts';
 import type { ClusterOptions, NodeCrash } from '../cluster.ts';
+import { restartDelayMs, Supervisor } from '../supervisor.ts';
 import { noLinkFaults } from './agent/protocol.ts';
 import type { AgentLink } from './agent-link.ts';
 import { attachPods } from './attach-pods.ts';
@@ -216,11 +217,6 @@ interface CrashWitness {
   leave(node: string): void;
 }
 
-const restartDelayMs = 1000;
-const mostInARow = 5;
-/** How long a node must stay up after a restart to count as recovered, in milliseconds. Recovery resets its count of consecutive restarts. */
-const upAfterMs = 10_000;
-
 /** The exit code of a process killed by SIGKILL: 128 + 9. */
 const killedExitCode = 137;
 
@@ -229,8 +225,7 @@ class CrashReports {
   readonly #witness: CrashWitness;
   readonly #listeners: ((crash: NodeCrash) => void)[] = [];
   readonly #underWay = new Set<Promise<void>>();
-  /** Each node's number of consecutive restarts, and the time of its last restart. */
-  readonly #restarts = new Map<string, { readonly inARow: number; readonly atMs: number }>();
+  readonly #supervisor = new Supervisor();
   #stopped = false;
 
   constructor(witness: CrashWitness) {
@@ -269,24 +264,12 @@ class CrashReports {
     if (isExplained !== null) return;
     const output = await this.#witness.lastWords(node).catch(() => '');
     const cause = await this.#causeOf(node, exitCode, signalled);
-    const restart = exitCode === 0 || outsideCulprit(cause) !== null ? null : this.#nextRestart(node);
+    const mayRestart = this.#witness.isSupervised && exitCode !== 0 && outsideCulprit(cause) === null;
+    const restart = mayRestart ? this.#supervisor.nextRestart(node, performance.now()) : null;
     const crash = { node, cause, exitCode, output, ...(restart === null ? {} : { restart }) };
     for (const listener of this.#listeners) listener(crash);
     if (restart === null) this.#witness.leave(node);
     else await this.#revive(node);
-  }
-
-  /**
-   * Counts one more consecutive restart of the node, and returns the new count. Returns null if the node should stay down, because it has been
-   * restarted too many times in a row or the system does not ask for restarts.
-   */
-  #nextRestart(node: string): number | null {
-    if (!this.#witness.isSupervised) return null;
-    const { inARow, atMs } = this.#restarts.get(node) ?? { inARow: 0, atMs: 0 };
-    const next = performance.now() - atMs > upAfterMs ? 1 : inARow + 1;
-    if (next > mostInARow) return null;
-    this.#restarts.set(node, { inARow: next, atMs: performance.now() });
-    return next;
   }
 
   async #revive(node: string): Promise<void> {

@@ -483,7 +483,10 @@ export class SimCluster implements Cluster {
     const { system, traced, nodes } = this.#options;
     return this.#makeMachine(
       name,
-      { node: name, system: programOf(system, name), plan: () => this.plan, random: this.#random },
+      {
+        ...{ node: name, system: programOf(system, name), plan: () => this.plan, random: this.#random },
+        ...(system.restart !== undefined && { supervisorClock: this.clock }),
+      },
       {
         traceTime: traced ? () => this.clock.nowNs() : null,
         watch: nodes.includes(name) ? this.#watch : null,

@@ -1,5 +1,5 @@
 import { present } from '../../base/assert.ts';
-import type { Clock } from '../../base/clock.ts';
+import { type Clock, sleep } from '../../base/clock.ts';
 import { UsageError } from '../../base/errors.ts';
 import type { DirectoryContent } from '../../base/memory/file-tree.ts';
 import type { MemoryHost } from '../../base/memory/world.ts';
@@ -9,6 +9,7 @@ import type { ClusterPlan, SimulatedMachine, SystemDefinition } from '../../syst
 import type { ClusterWatch, DamageObserver, FlippedBit } from '../../system/observer.ts';
 import type { NodeCrash, NodeObservation } from '../cluster.ts';
 import { lastLines } from '../last-lines.ts';
+import { restartDelayMs, Supervisor } from '../supervisor.ts';
 import { answerProbes } from './prober.ts';
 
 /** A simulated node's program and its parameters. */
@@ -18,6 +19,8 @@ export interface SimulatedProgram {
   readonly system: SystemDefinition;
   readonly plan: () => ClusterPlan;
   readonly random: Random;
+  /** The clock of a supervisor that restarts the program when it fails. Absent if there is no supervisor. */
+  readonly supervisorClock?: Clock;
 }
 
 export interface Observers {
@@ -61,6 +64,9 @@ export class SimNode {
   #whenEnded: (() => void)[] = [];
   /** The value that the program keeps for the whole run, or null if it has none. */
   #kept: { readonly value: unknown; discard(): void } | null = null;
+  /** The supervisor's restart of the last process, if that has failed. Resolves once the program is responding again. */
+  #revival: Promise<void> | null = null;
+  readonly #supervisor = new Supervisor();
   readonly #program: SimulatedProgram;
   readonly #observers: Observers;
   readonly #crashed: (crash: NodeCrash) => void;
@@ -85,7 +91,10 @@ export class SimNode {
     return this.#program.system.observer?.damage;
   }
 
-  /** Starts the program and resolves once it is responding. If startup fails, rejects and also reports the exit through `crashed`. */
+  /**
+   * Starts the program and resolves once it is responding. If startup fails, reports the exit through `crashed`, and rejects unless a supervisor
+   * gets the program up.
+   */
   async start(): Promise<void> {
     const { clock, disk, files, network, sockets, requestServer, requestClient, eventLoop } = this.host.start(
       (error) => {
@@ -97,6 +106,7 @@ export class SimNode {
     const start = ++this.starts;
     this.#clock = clock;
     this.#endInOrder = null;
+    this.#revival = null;
     this.state = 'running';
     this.#flippedAtStart = [...this.flips];
     const failed = (error: Error): void => {
@@ -145,7 +155,8 @@ export class SimNode {
     } catch (error) {
       this.log += `cannot start: ${(error as Error).message}\n`;
       failed(error as Error);
-      throw error;
+      if (this.#revival === null) throw error;
+      await this.#revival;
     }
   }
 
@@ -160,6 +171,7 @@ export class SimNode {
   /** Stops the program for good, at the end of the run. */
   discard(): void {
     this.end('killed');
+    this.#revival = null;
     this.#kept?.discard();
   }
 
@@ -213,10 +225,27 @@ export class SimNode {
     const explained = wasAsked || this.#diskExplains(error);
     this.end('exited with 1');
     if (!explained) {
-      this.#crashed({ node: this.name, cause: 'itself', exitCode: 1, output: lastLines(this.log) });
+      const restart = this.#supervise(error);
+      const output = lastLines(this.log);
+      this.#crashed({ node: this.name, cause: 'itself', exitCode: 1, output, ...(restart !== null && { restart }) });
     } else if (!wasAsked && this.impairments.size === 0 && this.flips.size === 0) {
       this.start().catch(() => undefined);
     }
+  }
+
+  /** Schedules a restart if a supervisor would make one. Returns the number of consecutive restarts, or null if the node stays down. */
+  #supervise(error: Error): number | null {
+    const { supervisorClock: clock } = this.#program;
+    if (clock === undefined || (error as { readonly exitCode?: unknown }).exitCode === 0) return null;
+    const restart = this.#supervisor.nextRestart(this.name, clock.nowNs() / 1e6);
+    if (restart === null) return null;
+    const revival: Promise<void> = sleep(clock, restartDelayMs).then(() =>
+      // Meanwhile the node may have been started or discarded, or have lost its power.
+      this.#revival === revival && this.death !== 'power off' ? this.start() : undefined,
+    );
+    revival.catch(() => undefined);
+    this.#revival = revival;
+    return restart;
   }
 
   #diskExplains(error: Error): boolean {
