@@ -28,6 +28,7 @@ export default defineSystem({
     `--initial-cluster-token=${id}`,
   ],
   port: 2379,
+  survives: ['partition', 'kill', 'pause', 'power', 'disk:fault=slow', 'clock:fault=jump'],
   status: async (node) => {
     const { leader, header, raftTerm } = await node.post<Status>('/v3/maintenance/status', {});
     return { leads: leader === header.member_id, term: Number(raftTerm) };

@@ -21,6 +21,7 @@ export default defineSystem({
   files: () => ({ '/etc/tester.sql': tester }),
   nodes: 1,
   port: 3306,
+  survives: ['kill', 'pause', 'power', 'disk:fault=slow', 'clock'],
   keep: /^$/,
   options: {
     isolation: { summary: 'read-committed, repeatable-read or serializable', default: 'repeatable-read' },

@@ -35,6 +35,7 @@ export default defineSystem({
   command: (_, { options }) => ['sh', '-c', `${start} -c synchronous_commit=${options.synchronous_commit}`],
   nodes: 1,
   port: 5432,
+  survives: ['kill', 'pause', 'power', 'disk:fault=slow', 'clock'],
   keep: /^$/,
   promises: ({ isolation, model }) => {
     const documented = isolation === 'repeatable-read' ? 'snapshot-isolation' : isolation;

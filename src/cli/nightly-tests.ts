@@ -6,7 +6,7 @@ import type { Matrix } from '../controller/config.ts';
 import { planCount } from '../controller/default-plans.ts';
 import type { PlannedTest } from '../controller/night/plan.ts';
 import { completeOptions, type GivenOptions, isPlanned, type LoadedSystem } from '../controller/options.ts';
-import { ownSystem } from '../controller/own-system.ts';
+import { ownMachineFaults, ownSystem } from '../controller/own-system.ts';
 import { drawOptions } from '../controller/swarm/draw.ts';
 import { canBeSimulated } from '../system/definition.ts';
 import { workloadsOf } from '../workload/workloads.ts';
@@ -47,7 +47,9 @@ export const hardForRaft = 'network:fault=reorder,partition:shape=isolate-leader
 function defaultTests(system: LoadedSystem | undefined, backend: string, isDocker: boolean): readonly Matrix[] {
   const definition = system?.definition ?? ownSystem;
   const faults =
-    system === undefined ? ['partition', 'kill', 'pause', 'membership', 'transfer'] : ['partition', 'kill'];
+    system === undefined
+      ? ['partition', 'kill', 'pause', 'membership', 'transfer', ...ownMachineFaults()]
+      : ['partition', 'kill'];
   const inDocker: readonly Matrix[] = [
     { backend: 'docker', workload: workloadsOf(definition).map(({ name }) => name) },
     { backend: 'docker', nemesis: definition.survives ?? faults },

@@ -33,7 +33,7 @@ export function addRunOptions(command: Command): Command {
     )
     .option(
       '--nemesis <list>',
-      'comma-separated faults, each with options after colons; or the file of a schedule or of your own nemesis; none for none (default: partition,kill; with --system in Docker, one of five plans by the seed, which also sets the load)',
+      'comma-separated faults, each with options after colons; or the file of a schedule or of your own nemesis; none for none (default: partition,kill, in Docker also power,disk,clock; with --system there, one of five plans by the seed, which also sets the load)',
     )
     .option('--time-limit <duration>', 'how long clients and nemesis work (default: 30)')
     .option('--rate <number>', 'operations a second, all clients together (default: 100)')

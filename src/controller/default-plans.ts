@@ -62,7 +62,10 @@ const plans: readonly DefaultPlan[] = [
     name: 'crashes',
     summary: 'all nodes are killed at once, first soon after the start; a quiet time precedes the final reads',
     settings: { timeLimitMs: 40_000, rate: 300, quietMs: 35_000 },
-    nemeses: (seconds) => [3, 20, 36].map((at) => `kill:target=all:${once(seconds / 40, at, 1)}`),
+    nemeses: (seconds) => [
+      ...[3, 20, 36].map((at) => `kill:target=all:${once(seconds / 40, at, 1)}`),
+      `power:target=all:${once(seconds / 40, 28, 1)}`,
+    ],
   },
   {
     // Six faults are enough for every shape. Long lists stay in use from before a partition until after it.
@@ -117,16 +120,31 @@ export function plannedOptions({ system, workload, nodeCount, seed, ...given }: 
   };
 }
 
-/** The nemeses of a run that names none, unless its plan has others. */
-export function usualNemeses(system: SystemDefinition, nodeCount: number, timeLimitMs: number): readonly string[] {
+/** The nemeses of a run that names none, unless its plan has others. `more` are used besides those that the system lists. */
+export function usualNemeses(
+  system: SystemDefinition,
+  nodeCount: number,
+  timeLimitMs: number,
+  more: readonly string[],
+): readonly string[] {
   const isAlone = nodeCount + dependenciesOf(system).size === 1;
-  const specs = system.survives ?? (isAlone ? ['kill', 'pause'] : ['partition', 'kill']);
-  return withDependencyFaults(
-    specs.filter((spec) => canHit(spec, system, nodeCount)),
-    system,
-    timeLimitMs,
-  );
+  const claimed = system.survives ?? (isAlone ? ['kill', 'pause'] : ['partition', 'kill']);
+  const specs = [...claimed, ...more].filter((spec) => canHit(spec, system, nodeCount));
+  const momentOf = (spec: string): number | undefined => briefFaultsAtS[spec.replace(/:.*/, '')];
+  const hasOthers = specs.some((spec) => momentOf(spec) === undefined);
+  const scheduled = specs.map((spec) => {
+    const atS = momentOf(spec);
+    const isBrief = atS !== undefined && hasOthers && !/:(every|at|for|times|call)=/.test(spec);
+    return isBrief ? `${spec}:${once(timeLimitMs / usualPlan.settings.timeLimitMs, atS, 2)}` : spec;
+  });
+  return withDependencyFaults(scheduled, system, timeLimitMs);
 }
+
+/**
+ * The moments at which the usual plan hurts clocks, disks and power, in seconds. Beside other nemeses each gets one short fault, or the cluster would
+ * hardly ever be healthy enough to be judged. They come at different moments, because each hits the leader, and a dead node shows no effect.
+ */
+const briefFaultsAtS: Readonly<Partial<Record<string, number>>> = { clock: 0.2, disk: 8, power: 26 };
 
 /** The nemeses that a system is expected to survive if its definition does not list any. */
 const survivedByDefault = ['partition', 'kill', 'pause'];

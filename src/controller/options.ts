@@ -25,7 +25,7 @@ import {
 import type { WorkloadOptions } from '../workload/workload.ts';
 import { firstWorkloadOf, requireWorkloadOptions, workloadNamed, workloadsOf } from '../workload/workloads.ts';
 import { type PlannedRun, plannedOptions, usualNemeses } from './default-plans.ts';
-import { ownBug, ownSystem } from './own-system.ts';
+import { ownBug, ownMachineFaults, ownSystem } from './own-system.ts';
 import type { Script } from './script.ts';
 
 export interface RunOptions extends NodeOptions {
@@ -161,6 +161,7 @@ export function completeOptions(asked: GivenOptions, seed: number): RunOptions {
   const given = isPlanned(asked) ? withPlan(asked, { system, workload, nodeCount, seed }) : asked;
   const { timeLimitMs = defaultTimeLimitMs, quietMs = 0 } = given;
   const clients = countOf(given.concurrency ?? defaultConcurrency(given, nodeCount), nodeCount);
+  const more = given.backend === 'docker' && given.system === undefined ? ownMachineFaults(given) : [];
   const options: RunOptions = {
     backend: given.backend,
     system: system.name,
@@ -169,7 +170,7 @@ export function completeOptions(asked: GivenOptions, seed: number): RunOptions {
     workload,
     workloadModule: given.workloadModule ?? null,
     ...(given.workloadOptions === undefined ? {} : { workloadOptions: given.workloadOptions }),
-    nemeses: given.nemeses ?? bug?.nemeses ?? usualNemeses(system, nodeCount, timeLimitMs),
+    nemeses: given.nemeses ?? bug?.nemeses ?? usualNemeses(system, nodeCount, timeLimitMs, more),
     ...(given.plan === undefined ? {} : { plan: given.plan }),
     timeLimitMs,
     rate: given.rate ?? 100,

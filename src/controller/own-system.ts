@@ -1,7 +1,7 @@
 import { present } from '../base/assert.ts';
 import { defaultPatienceMs } from '../checker/progress.ts';
 import { trafficObserver } from '../hosted/traffic-story.ts';
-import type { NodeOptions } from '../node/options.ts';
+import type { GivenNodeOptions, NodeOptions } from '../node/options.ts';
 import { plantedBug } from '../node/program/bugs.ts';
 import { raft, raftSystem } from '../node/raft.ts';
 import type { SystemDefinition } from '../system/definition.ts';
@@ -15,6 +15,14 @@ interface TestedOptions extends NodeOptions {
 
 /** The built-in Raft node as a system under test, with default settings. It is used unless the user specifies another system. */
 export const ownSystem: SystemDefinition = raft;
+
+/**
+ * The faults of disks, power and clocks that default runs of the built-in Raft node have in Docker. The node has no `survives`, because that would
+ * restrict its swarms. Leases rest on the rate of clocks, so a node with leases survives only their jumps.
+ */
+export function ownMachineFaults({ leaseClockDrift }: GivenNodeOptions = {}): readonly string[] {
+  return ['power', 'disk', leaseClockDrift === undefined ? 'clock' : 'clock:fault=jump'];
+}
 
 /** The system definition for the built-in Raft node, configured with a run's settings. */
 function ownSystemOf({ timing, ...options }: NodeOptions): SystemDefinition {

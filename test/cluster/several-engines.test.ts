@@ -28,7 +28,17 @@ describe.runIf(isLong && (await needsDocker()) && needsEngines())('nodes on two 
   afterAll(() => machines?.remove());
 
   const begin = (runs: string, ...words: string[]): Running =>
-    start(['run', '--engines', machines.addresses.join(','), '--runs-dir', runs, '--json', ...words]);
+    start([
+      'run',
+      '--engines',
+      machines.addresses.join(','),
+      '--nemesis',
+      'partition,kill',
+      '--runs-dir',
+      runs,
+      '--json',
+      ...words,
+    ]);
   const left = async (): Promise<readonly string[]> => {
     const lists = await Promise.all(engines.map(({ docker }) => leftovers(docker)));
     return lists.flat();

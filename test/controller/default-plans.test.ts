@@ -53,6 +53,26 @@ it('has no fault that the system does not claim to survive', () => {
   expect(plansOf({ nodeCount: 1 })).toEqual(['usual', 'full-speed', 'pauses', 'crashes', 'usual']);
 });
 
+it('hurts disks, power and clocks only if the system claims to survive that', () => {
+  const ofMachine = ({ nemeses }: { nemeses: readonly string[] }) =>
+    nemeses.filter((spec) => /^(disk|power|clock)/.test(spec));
+  expect(series().flatMap(ofMachine)).toEqual([]);
+  const [usual, fullSpeed, , crashes] = series(
+    {},
+    { survives: ['kill', 'power', 'disk:fault=slow', 'clock:at=3'] },
+  ).map(ofMachine);
+  expect(usual).toEqual(['power:at=26:for=2', 'disk:fault=slow:at=8:for=2', 'clock:at=3']);
+  expect([fullSpeed, crashes]).toEqual([[], ['power:target=all:at=28:for=1']]);
+  const own = (given: GivenOptions) => ofMachine(completeOptions(given, 1)).map((spec) => spec.replace(/:at.*/, ''));
+  expect(own({ backend: 'docker' })).toEqual(['power', 'disk', 'clock']);
+  expect(own({ backend: 'docker', leaseClockDrift: 0.1, timeLimitMs: 100 })).toEqual([
+    'power',
+    'disk',
+    'clock:fault=jump',
+  ]);
+  expect(own({ backend: 'sim' })).toEqual([]);
+});
+
 it('loses answers of dependencies in every plan', () => {
   const all = series({}, { dependencies: { db: { image: 'db:1', port: 1 } } });
   expect(all.map(({ nemeses }) => nemeses[0])).toEqual(all.map(() => 'network:fault=answers:nodes=db'));
