@@ -28,6 +28,7 @@ export class AgentClockFaults implements ClockFaults {
 
   /** Rejects if the clocks of these nodes cannot be changed, or only by making their waits hang. */
   async prepare(nodes: readonly string[]): Promise<void> {
+    await Promise.all(nodes.map((node) => this.#podOf(node).link.request('checkClocks', {})));
     await Promise.all(nodes.map((node) => this.#requireTrueWaits(node, watchMs)));
   }
 

@@ -21,6 +21,8 @@ import { isInside, isShifted, mappingOf, type PatchPart, patchOf, peek, poke, re
  * agent polls for both: it patches new programs a little late, and can only report such waits.
  */
 export interface NodeClocks {
+  /** Throws `no-clock-faults` if this machine's clock functions cannot be patched. */
+  check(): void;
   /**
    * Changes the clocks of the node's current and future processes. `since` says how far the clocks already deviate from the true time, and `change`
    * is applied on top of that. Resolves to the new deviation, to be passed as `since` in the next call.
@@ -107,6 +109,12 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
   };
 
   return {
+    check: () => {
+      // The agent's own clock functions are overwritten with what they are, at a place that nothing runs.
+      const { freeAt, code } = vdso();
+      const own = present(mappingOf(process.pid), 'the vDSO has been read');
+      poke(own, freeAt, peek(own, freeAt, code.length));
+    },
     change: (since, change) =>
       inOrder(async () => {
         const isFirst = shifts === null;
@@ -119,12 +127,13 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
         const pid = (await processes.sight())?.pid;
         const mapping = pid === undefined ? null : mappingOf(pid);
         if (mapping === null) return null;
+        const functions = peek(mapping, 0, mapping.length);
+        // The bytes of a process that has ended meanwhile may be missing, and would crash the witness.
+        if (mappingOf(mapping.pid)?.start !== mapping.start) return null;
         witness ??= startWitness();
-        return witness.timeBy(peek(mapping, 0, mapping.length));
+        return witness.timeBy(functions);
       }),
     uncorrectedWait: async (watchMs) => {
-      // This also tells before a run whether the kernel's clock functions can be patched at all.
-      vdso();
       if (launcher.isStarted) return (await launcher.ask('clocks')) || null;
       let seen = disturbed;
       for (let watchedMs = 0; seen === undefined && watchedMs < watchMs; watchedMs += lookMs) {

@@ -116,6 +116,9 @@ async function answer(request: AgentRequest): Promise<AgentCalls[AgentOperation]
       return clocks.change(request.since, request.change);
     case 'time':
       return clocks.read();
+    case 'checkClocks':
+      clocks.check();
+      return null;
     case 'uncorrectedWait':
       return clocks.uncorrectedWait(request.watchMs);
     case 'disk':

@@ -77,7 +77,7 @@ export function nodeProcesses(proc = '/proc', send: (pid: number, signal: NodeSi
 
     threads: () =>
       living(proc).flatMap(({ pid }) =>
-        namesIn(`${proc}/${pid}/task`).map((thread) => `${proc}/${pid}/task/${thread}`),
+        listOrEmpty(`${proc}/${pid}/task`).map((thread) => `${proc}/${pid}/task/${thread}`),
       ),
 
     ids: () => {
@@ -110,7 +110,7 @@ export function nodeProcesses(proc = '/proc', send: (pid: number, signal: NodeSi
  * in uninterruptible sleep stops before its next instruction. It is not waited for, because it may itself wait for a stopped child of `vfork`.
  */
 function movingThreads(threads: string): NodeProcess[] {
-  return namesIn(threads).flatMap((name) => {
+  return listOrEmpty(threads).flatMap((name) => {
     const stat = parseStat(readOrEmpty(`${threads}/${name}/stat`));
     const thread = { pid: Number(name), ...(stat ?? { state: 'X', parent: 0, startedTicks: '' }) };
     return 'DTtXZ'.includes(thread.state) || frozenIn(threads, thread) !== null ? [] : [thread];
@@ -181,13 +181,13 @@ function readWaitChannel(proc: string, pid: number): string | null {
 
 /** Returns the context switch counts of a process's threads, as a string that can be compared with a later sample. */
 function switches(proc: string, pid: number): string {
-  return namesIn(`${proc}/${pid}/task`)
+  return listOrEmpty(`${proc}/${pid}/task`)
     .map((thread) => readOrEmpty(`${proc}/${pid}/task/${thread}/status`).match(/ctxt_switches:\s*\d+/g))
     .join();
 }
 
 /** Lists a directory. Returns an empty list if it does not exist, because the process may have exited. */
-function namesIn(directory: string): string[] {
+export function listOrEmpty(directory: string): string[] {
   try {
     return readdirSync(directory);
   } catch {

@@ -60,6 +60,8 @@ export interface AgentCalls {
   clocks: { params: { readonly since: ClockShifts; readonly change: ClockChange }; answer: ClockShifts };
   /** Returns the time according to the node's clock functions, or null if the node is not running. */
   time: { params: object; answer: NodeTime | null };
+  /** Fails if this machine cannot change the clocks of processes. */
+  checkClocks: { params: object; answer: null };
   /**
    * Describes a wait until a point in time that a wrong clock has disturbed, such as `futex of java`. A node without the launcher is also watched for
    * `watchMs` for a wait that a wrong clock would disturb. Returns null if none was seen.

@@ -1,5 +1,6 @@
-import { closeSync, openSync, readdirSync, readFileSync, readSync, writeSync } from 'node:fs';
+import { closeSync, openSync, readFileSync, readSync, writeSync } from 'node:fs';
 import { ChaosError } from '../../../base/errors.ts';
+import { listOrEmpty, readOrEmpty } from './processes.ts';
 import type { ClockShifts } from './protocol.ts';
 import type { Processor } from './system-calls.ts';
 
@@ -147,8 +148,8 @@ export function isInside({ code, freeAt, jumps }: Vdso, { pid, start }: Mapping)
 
 /** Returns each thread's instruction pointer. */
 function threadAddresses(pid: number): number[] {
-  return readdirSync(`/proc/${pid}/task`).map((thread) => {
-    const fields = readFileSync(`/proc/${pid}/task/${thread}/syscall`, 'latin1').trim().split(' ');
+  return listOrEmpty(`/proc/${pid}/task`).map((thread) => {
+    const fields = readOrEmpty(`/proc/${pid}/task/${thread}/syscall`).trim().split(' ');
     return Number.parseInt(fields.at(-1) ?? '', 16);
   });
 }
@@ -173,11 +174,24 @@ export function poke({ pid, start }: Mapping, at: number, bytes: Buffer): void {
   withMemory(pid, 'r+', (memory) => writeSync(memory, bytes, 0, bytes.length, start + at));
 }
 
+/** Does nothing if the process has ended, as it may at any moment. Throws `no-clock-faults` if the kernel refuses the access. */
 function withMemory(pid: number, flags: 'r' | 'r+', use: (memory: number) => number): void {
-  const memory = openSync(`/proc/${pid}/mem`, flags);
+  let memory: number | null = null;
   try {
+    memory = openSync(`/proc/${pid}/mem`, flags);
     use(memory);
+  } catch (cause) {
+    if (mappingOf(pid) === null) return;
+    throw new ChaosError(
+      'no-clock-faults',
+      `the clock functions of a process cannot be changed: ${(cause as Error).message}`,
+      {
+        remedy:
+          'The kernel must allow writes to /proc/PID/mem (proc_mem.force_override=always). Otherwise leave out the nemesis clock.',
+        cause,
+      },
+    );
   } finally {
-    closeSync(memory);
+    if (memory !== null) closeSync(memory);
   }
 }
