@@ -74,7 +74,7 @@ ${lanes}
 
 function anomalyLines(timeline: Timeline): Html[] {
   return timeline.marks.map((mark) => {
-    const x = percent(mark.firstNs, timeline.endNs);
+    const x = percent(mark.atNs, timeline.endNs);
     return html`<line x1="${x}%" x2="${x}%" y1="0" y2="100%"/>`;
   });
 }

@@ -40,7 +40,7 @@ export function renderReport(input: ReportInput): string {
     bands: timeline.bands.map(({ id, fault: { nemesis, effective }, fromNs, toNs, colour }) => {
       return { id, nemesis, effective, from: fromNs / 1e9, to: toNs / 1e9, colour };
     }),
-    marks: timeline.marks.map(({ id, firstNs }) => ({ id, at: firstNs / 1e9 })),
+    marks: timeline.marks.map(({ id, atNs }) => ({ id, at: atNs / 1e9 })),
   };
   return renderDocument({
     title,

@@ -36,6 +36,11 @@ export interface AnomalyMark {
   readonly anomaly: Anomaly;
   readonly firstNs: number;
   readonly lastNs: number;
+  /**
+   * The time at which the anomaly is marked. That is the operation that cannot be linearized, such as a stale read, whose value may have been written
+   * long before. For other anomalies it is the first operation, such as the write that was lost.
+   */
+  readonly atNs: number;
 }
 
 /** The number of fault colours in the stylesheet. Colours are reused if there are more nemeses than this. */
@@ -117,18 +122,20 @@ function placeAnomalies({ operations, results }: RunData): AnomalyMark[] {
     if (times.length === 0) continue;
     let [firstNs, lastNs] = [Number.POSITIVE_INFINITY, 0];
     for (const time of times) [firstNs, lastNs] = [Math.min(firstNs, time), Math.max(lastNs, time)];
-    marks.push({ id: anomalyId(at), anomaly, firstNs, lastNs });
+    const unplaced = anomaly.details?.['unplaced'];
+    const atNs = (typeof unplaced === 'number' ? operations[unplaced]?.time : undefined) ?? firstNs;
+    marks.push({ id: anomalyId(at), anomaly, firstNs, lastNs, atNs });
   }
   return marks;
 }
 
 /**
  * Returns the time range to zoom to for an anomaly: the span of its operations plus a margin. If they span more than half of the run, the range
- * covers only the time around the first operation.
+ * covers only the time around the mark.
  */
 export function neighbourhood(mark: AnomalyMark, endNs: number): readonly [number, number] {
   const span = mark.lastNs - mark.firstNs;
-  if (span > endNs / 2) return around(mark.firstNs, mark.firstNs, endNs / 12, endNs);
+  if (span > endNs / 2) return around(mark.atNs, mark.atNs, endNs / 12, endNs);
   return around(mark.firstNs, mark.lastNs, Math.max(span / 4, endNs / 30), endNs);
 }
 

@@ -109,6 +109,17 @@ describe('timeline', () => {
     expect(bands.map((band) => band.id)).toEqual(['F1', 'F2', 'F3', 'F4', 'F5']);
   });
 
+  it('marks a stale read when it was made, and a lost write when it was written', () => {
+    const run = validRun();
+    const [write, read] = [2, 200];
+    const anomalies = [
+      { kind: 'stale-read', sentence: '', operations: [write, read], details: { unplaced: read } },
+      { kind: 'lost', sentence: '', operations: [write, read] },
+    ];
+    const { marks } = buildTimeline({ ...run, results: { ...run.results, anomalies } });
+    expect(marks.map(({ atNs }) => atNs)).toEqual([run.operations[read]?.time, run.operations[write]?.time]);
+  });
+
   it('draws a fault that was never healed until the end', () => {
     const run = validRun();
     const [first] = run.results.faults;
