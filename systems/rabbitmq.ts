@@ -52,6 +52,8 @@ ${nodes.map(({ name }) => `cluster_formation.classic_config.nodes.${name} = rabb
   nodes: 3,
   port: 5672,
   ready: {
+    // On a busy machine, the servers take minutes to start.
+    nodeTimeoutMs: 300_000,
     cluster: async (nodes, { options }) => {
       const [node] = nodes as [TestedNode];
       const isMirrored = options.queue === 'mirrored';

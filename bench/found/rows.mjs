@@ -163,7 +163,8 @@ export const rows = [
     standing: 'bug',
     workload: 'lock',
     options: { version: '3.4.3', renew: 'as-owner' },
-    correction: { version: 'debian' },
+    // Debian's 3.4.23 still has the bug, and conda-forge has no later version.
+    correction: { renew: 'always' },
     settings: '--nemesis none --rate 2 --op-timeout 15 --time-limit 20',
     plan: 2,
   },
