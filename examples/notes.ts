@@ -5,7 +5,7 @@
  *   npx raft-chaos run --system examples/notes.ts --workload examples/whole-notes.ts --backend sim --seeds 100
  *
  * The cause: lowdb writes a new file and renames it, but does not sync it first. So the disk may have the new name without the contents.
- * The writers node-json-db and node-persist overwrite their file in place, with the same result.
+ * The writer node-json-db does the same, and node-persist overwrites its file in place.
  *
  * With `--option writer=write-file-atomic`, the file can always be read. It may still lack the last notes, because nobody syncs its directory.
  */

@@ -9,9 +9,19 @@ export async function takePicture(report, kinds) {
   const browser = await chromium.launch({ executablePath, args: ['--no-sandbox', '--disable-gpu'] });
   try {
     const page = await browser.newPage({ viewport, javaScriptEnabled: false });
-    await page.goto(pathToFileURL(report).href, { timeout: 120_000 });
+    page.setDefaultTimeout(120_000);
+    await page.goto(pathToFileURL(report).href);
     const kind = page.locator('summary .kind', { hasText: new RegExp(`^(${kinds.join('|')})$`) });
-    const box = await page.locator('details.anomaly[open]', { has: kind }).first().boundingBox({ timeout: 120_000 });
+    const anomaly = page.locator('details.anomaly[open]', { has: kind }).first();
+    // The story of a run that was not shrunk may fill pages. Then the picture shows the operations that prove the anomaly instead, or, for a
+    // crash, the last steps.
+    await anomaly.evaluate((element, most) => {
+      const story = element.querySelector('.story');
+      if (story === null || story.offsetHeight <= most) return;
+      const isCrash = element.querySelector('.kind').textContent === 'node-crash';
+      for (const part of isCrash ? [...story.querySelectorAll('li')].slice(0, -8) : [story]) part.remove();
+    }, viewport.height);
+    const box = await anomaly.boundingBox();
     const clip = { ...box, height: Math.min(box.height, viewport.height), scale: 1 };
     // Playwright itself only makes PNG and JPEG, which are three times as large.
     const session = await page.context().newCDPSession(page);
