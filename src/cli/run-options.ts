@@ -42,7 +42,10 @@ export function addRunOptions(command: Command): Command {
       '--readers <count>',
       'how many more clients only read (default: 1n, or 0 if there are fewer clients than nodes)',
     )
-    .option('--op-timeout <duration>', 'after how long an operation counts as unknown (default: 5; with --system 2)')
+    .option(
+      '--op-timeout <duration>',
+      'after how long an operation counts as unknown; with 2..15, half of the clients wait longer (default: 5; with --system 2)',
+    )
     .option(
       '--recovery-timeout <duration>',
       'how long the cluster may take to work again after the heal (default: 30; with --system as long as a node may take to start, 60)',
@@ -109,7 +112,12 @@ const readers = {
   rate: (text) => ({ rate: numberOption('--rate', text, 0.001, highestRate) }),
   concurrency: (text) => ({ concurrency: clientsOption('--concurrency', text, 1) }),
   readers: (text) => ({ readers: clientsOption('--readers', text, 0) }),
-  opTimeout: (text) => ({ opTimeoutMs: positiveDurationMs('--op-timeout', text) }),
+  opTimeout: (text) => {
+    const [lowUs, highUs] = parseDurationRangeUs(text, '--op-timeout');
+    const opTimeoutMs = Math.round(lowUs / 1e3);
+    if (opTimeoutMs === 0) throw badOption('--op-timeout', text, 'longer than 0');
+    return { opTimeoutMs, ...(highUs === lowUs ? {} : { patientTimeoutMs: Math.round(highUs / 1e3) }) };
+  },
   recoveryTimeout: (text) => ({ recoveryTimeoutMs: positiveDurationMs('--recovery-timeout', text) }),
   quietTime: (text) => ({ quietMs: parseDurationMs(text, '--quiet-time') }),
   electionTimeout: (text) => {

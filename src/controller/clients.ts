@@ -21,7 +21,8 @@ export interface ClientsPorts {
   readonly record: RecordOperation;
   readonly workload: WorkloadRun;
   readonly workloadRandom: SeekableRandom;
-  readonly open: (node: string) => Client;
+  /** Opens a client. `isPatient` is true for every other worker of a node. */
+  readonly open: (node: string, isPatient: boolean) => Client;
   /** Called whenever a client asks the workload for its next operation. */
   readonly asked?: OperationAsked | undefined;
 }
@@ -272,7 +273,7 @@ export class Clients {
   #clientOf(worker: Worker, node: string): Client {
     const known = worker.clients.get(node);
     if (known !== undefined) return known;
-    const client = this.#ports.open(node);
+    const client = this.#ports.open(node, Math.floor(worker.number / this.#settings.nodes.length) % 2 === 0);
     worker.clients.set(node, client);
     return client;
   }

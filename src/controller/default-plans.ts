@@ -11,6 +11,7 @@ interface PlanSettings {
   readonly concurrency?: { readonly count: number };
   readonly readers?: { readonly count: number };
   readonly opTimeoutMs?: number;
+  readonly patientTimeoutMs?: number;
   readonly quietMs?: number;
 }
 
@@ -51,11 +52,12 @@ const plans: readonly DefaultPlan[] = [
     nemeses: () => [],
   },
   {
-    // A client must still be waiting when its node resumes, or nobody sees what the node does with an expired lease. Extra clients keep the load up.
+    // A client must still be waiting when its node resumes, or nobody sees what the node does with an expired lease. But patient clients
+    // may all end up waiting for a paused leader. So the other half give up early: they write to its successor, and then ask the old leader again.
     name: 'pauses',
-    summary: 'nodes pause for longer than a lease, and clients wait for them',
-    settings: { timeLimitMs: 60_000, concurrency: { count: 20 }, opTimeoutMs: 15_000 },
-    nemeses: (seconds) => [`pause:${repeated(seconds, 9, 6)}`],
+    summary: 'the leader, or else any node, pauses for longer than a lease, and half of the clients wait for it',
+    settings: { timeLimitMs: 60_000, concurrency: { count: 24 }, patientTimeoutMs: 15_000 },
+    nemeses: (seconds) => [`pause:target=leader:${repeated(seconds, 8, 6)}`],
   },
   {
     // A young cluster may not have stored its first state yet. Some systems clean up half a minute after an election, and only then lose data.

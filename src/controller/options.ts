@@ -51,6 +51,8 @@ export interface RunOptions extends NodeOptions {
   readonly concurrency: number;
   readonly readers: number;
   readonly opTimeoutMs: number;
+  /** A longer operation timeout for every other client of each node, in milliseconds. Absent if all clients have the same. */
+  readonly patientTimeoutMs?: number;
   readonly recoveryTimeoutMs: number;
   /** How long the recovered system is left alone before the final reads, in milliseconds. Absent if they follow at once. */
   readonly quietMs?: number;
@@ -177,6 +179,7 @@ export function completeOptions(asked: GivenOptions, seed: number): RunOptions {
     concurrency: clients,
     readers: countOf(given.readers ?? { perNode: clients < nodeCount ? 0 : 1 }, nodeCount),
     opTimeoutMs: given.opTimeoutMs ?? (given.system === undefined ? 5000 : foreignOpTimeoutMs),
+    ...(given.patientTimeoutMs === undefined ? {} : { patientTimeoutMs: given.patientTimeoutMs }),
     recoveryTimeoutMs: given.recoveryTimeoutMs ?? defaultRecoveryTimeoutMs(given),
     ...(quietMs === 0 ? {} : { quietMs }),
     seed,
@@ -202,8 +205,10 @@ export function isPlanned({ backend, system, nemeses }: GivenOptions): boolean {
 
 /** Fills in the options that the user omitted from the run's plan. */
 function withPlan(given: GivenOptions, run: Omit<PlannedRun, 'timeLimitMs'>): GivenOptions {
-  const planned = plannedOptions({ ...run, timeLimitMs: given.timeLimitMs });
-  const both = { ...planned, ...given };
+  const { patientTimeoutMs, ...planned } = plannedOptions({ ...run, timeLimitMs: given.timeLimitMs });
+  // A timeout that the user gave holds for all clients.
+  const patience = patientTimeoutMs === undefined || given.opTimeoutMs !== undefined ? {} : { patientTimeoutMs };
+  const both = { ...planned, ...patience, ...given };
   if (planned.workloadOptions === undefined) return both;
   return { ...both, workloadOptions: { ...planned.workloadOptions, ...given.workloadOptions } };
 }

@@ -65,6 +65,7 @@ const runOptions: FieldChecks = {
   concurrency: isPositive,
   readers: isCount,
   opTimeoutMs: isPositive,
+  patientTimeoutMs: isOptional(isPositive),
   recoveryTimeoutMs: isPositive,
   seed: isCount,
   bug: isNullOr(isText),

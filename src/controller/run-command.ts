@@ -4,7 +4,7 @@ import type { RunOptions } from './options.ts';
 
 /** The command that repeats a run with these options. */
 export function commandOf(options: RunOptions): string {
-  const { foreign, world, engines, clientAddresses } = options;
+  const { foreign, world, engines, clientAddresses, patientTimeoutMs } = options;
   const words = [
     'raft-chaos run',
     `--backend ${options.backend}`,
@@ -17,7 +17,7 @@ export function commandOf(options: RunOptions): string {
     `--rate ${options.rate}`,
     `--concurrency ${options.concurrency}`,
     `--readers ${options.readers}`,
-    `--op-timeout ${options.opTimeoutMs / 1000}`,
+    `--op-timeout ${options.opTimeoutMs / 1000}${patientTimeoutMs === undefined ? '' : `..${patientTimeoutMs / 1000}`}`,
     `--recovery-timeout ${options.recoveryTimeoutMs / 1000}`,
   ];
   if (options.quietMs !== undefined) words.push(`--quiet-time ${options.quietMs / 1000}`);

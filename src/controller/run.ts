@@ -97,7 +97,9 @@ export async function executeRun(given: RunContext): Promise<void> {
     cluster.backend === 'docker' && isProject(cluster.system.image) ? `${cluster.plan.id.slice(0, 8)}-` : '';
   const ofWorkload = { ...workload.options, ...options.workloadOptions };
   const load = guardedRun(workload, { keyPrefix, nodes, clock, random: workloadRandom, options: ofWorkload }, fail);
-  const open = (node: string) => openClient(cluster, workload, node, options.opTimeoutMs, () => machine.lostMs);
+  const { opTimeoutMs, patientTimeoutMs = opTimeoutMs } = options;
+  const open = (node: string, isPatient: boolean) =>
+    openClient(cluster, workload, node, isPatient ? patientTimeoutMs : opTimeoutMs, () => machine.lostMs);
   const clients = new Clients(
     {
       ...{ clock, random: random.fork('clients'), record, workload: load, workloadRandom, open },

@@ -41,7 +41,7 @@ it.each([100, 5000, 33_333, 600_000])('obeys what the user gives, and fits its f
   const given = { timeLimitMs, rate: 7, opTimeoutMs: 3 };
   const all = series({ ...given, quietMs: 0, workloadOptions: { writes: 9 } });
   for (const options of all) expect(options).toMatchObject({ ...given, workloadOptions: { writes: 9 } });
-  expect(all.some(({ quietMs }) => quietMs !== undefined)).toBe(false);
+  expect(all.some(({ quietMs, patientTimeoutMs }) => (quietMs ?? patientTimeoutMs) !== undefined)).toBe(false);
   expect(all[1]?.workloadOptions).toEqual({ keys: 6, writes: 9 });
 });
 
@@ -102,4 +102,12 @@ it('leaves the cluster alone for the quiet time before the final reads', async (
   const read = operations.slice(recovered?.index).find(({ f, type }) => f === 'read' && type === 'invoke');
   expect((read?.time ?? 0) - (recovered?.time ?? 0)).toBeGreaterThanOrEqual(3e9);
   expect(results.valid).toBe(true);
+});
+
+it('lets half of the clients outwait a pause, while the others give up', async () => {
+  const load = { timeLimitMs: 4000, opTimeoutMs: 1000, patientTimeoutMs: 5000, readers: { count: 0 } };
+  const given = { backend: 'sim', workload: 'set', nodeCount: 1, concurrency: { count: 2 }, ...load } as const;
+  const { operations } = await simulateRun(completeOptions({ ...given, nemeses: ['pause:at=0.5:for=2.5'] }, 1));
+  const unknown = operations.filter(({ type, process }) => type === 'info' && process !== 'nemesis');
+  expect(new Set(unknown.map(({ process }) => Number(process) % 2))).toEqual(new Set([1]));
 });
