@@ -30,8 +30,10 @@ describe('the processes that an agent finds', () => {
     const fields = [state, parent, ...new Array<number>(17).fill(0), started, 0];
     writeFileSync(join(directory, 'stat'), `${pid} (a (strange) name) ${fields.join(' ')}\n`);
     writeFileSync(join(directory, 'wchan'), wchan);
-    rmSync(join(directory, 'ns/mnt'), { force: true });
-    symlinkSync(`mnt:[${mount}]`, join(directory, 'ns/mnt'));
+    for (const [kind, name] of Object.entries({ mnt: mount, net: mount === 'keeper' ? 'none' : 'pod' })) {
+      rmSync(join(directory, 'ns', kind), { force: true });
+      symlinkSync(`${kind}:[${name}]`, join(directory, 'ns', kind));
+    }
     switched(pid, 1);
   }
   const switched = (pid: number, times: number) =>
@@ -42,6 +44,7 @@ describe('the processes that an agent finds', () => {
     add(40, { started: 500 });
     add(41, { parent: 40, started: 100 });
     add(50, { mount: 'agent', started: 1 });
+    add(51, { mount: 'keeper', started: 1 });
     add(60, { state: 'Z', started: 2 });
     expect(await nodeProcesses(proc).sight()).toEqual({ pid: 40, paused: false, detail: 'S (sleeping)' });
   });

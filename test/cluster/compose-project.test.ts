@@ -134,7 +134,7 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', {
     const watches: NodeWatch[] = [];
     const ignore = () => undefined;
     await attachPods(await connectEngine(), {
-      ...{ services, runId, labels, portOf: () => 8000, agentImage: agent.reference },
+      ...{ services, runId, labels, portOf: () => 8000, agentImage: agent.reference, hurtsDisks: false },
       ...{
         ended: ignore,
         made: ignore,

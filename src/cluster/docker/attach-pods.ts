@@ -5,11 +5,12 @@ import { assert } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
 import type { PlannedNode } from '../../system/definition.ts';
 import { tryConnection } from './agent/connection.ts';
+import { diskReportOf } from './agent/disk.ts';
 import { serialQueue } from './agent/in-order.ts';
 import type { AgentCalls, AgentOperation, LinkFaultsAt, NodeSignal, Sighting } from './agent/protocol.ts';
 import type { AgentLink } from './agent-link.ts';
 
-import { addressesOf, clientNetworks, type ServiceContainer } from './compose-project.ts';
+import { addressesOf, clientNetworks, hasKeeper, type ServiceContainer } from './compose-project.ts';
 import { type Engine, engineStatus, type Labels } from './engine.ts';
 import { noEchoes } from './link-faults.ts';
 import { type Pod, startGuestAgent } from './make-pods.ts';
@@ -23,6 +24,8 @@ export interface AttachRequest {
   readonly portOf: (node: string) => number;
   readonly labels: Labels;
   readonly agentImage: string;
+  /** Whether the agents of containers that have a keeper may hurt their disks. */
+  readonly hurtsDisks: boolean;
   /** Receives the subscription to the containers' start and exit events as soon as it is created. The caller must close the subscription. */
   readonly watching: (watch: NodeWatch) => void;
   readonly ended: (exit: NodeExit) => void;
@@ -119,8 +122,13 @@ const answersWithoutAgent: { readonly [Op in AgentOperation]?: AgentCalls[Op]['a
   outbound: [],
   listening: [],
   time: null,
+  // Only containers without the launcher need these. Nothing is known about their disks.
+  ...{ disk: null, stopDisk: null, flipBit: null, power: null, diskReport: diskReportOf('') },
   uncorrectedWait: null,
 };
+
+/** The operations that concern the disk. A container's last agent answers them even after it has stopped, if a keeper holds its PID namespace. */
+const diskOperations: readonly AgentOperation[] = ['disk', 'stopDisk', 'diskReport', 'flipBit', 'flipBack', 'power'];
 
 /** The maximum number of attempts to reach or replace an agent that fails to start or respond. */
 const mostTries = 5;
@@ -139,6 +147,8 @@ export class GuestAgent implements AgentLink {
   readonly #life: NodeLife;
   #agent: Promise<AgentLink> = Promise.reject(new ChaosError('agent-lost', 'no agent has been started yet'));
   #agentsMade = 0;
+  /** How often the container had been started when its current agent was. */
+  #startsAtAgent = 0;
   readonly #inOrder = serialQueue();
   #isClosed = false;
   /** The node's address on each network. Empty while the container is stopped, because its addresses may be reassigned to another container. */
@@ -174,6 +184,8 @@ export class GuestAgent implements AgentLink {
         await this.#agent.then((agent) => agent.close()).catch(() => undefined);
         if (this.#isClosed) return;
         this.#agent = this.#startAgent();
+      } else if (hasKeeper(this.#service) && this.#life.starts > this.#startsAtAgent) {
+        this.#agent = this.#successorOf(await this.#agent);
       }
       // The node's address may have changed, so have the current faults sent to all agents again. Do not await this, so that the other agents are
       // updated while the new one starts.
@@ -192,11 +204,33 @@ export class GuestAgent implements AgentLink {
       );
   }
 
+  /**
+   * Replaces an agent that has survived its container, and is still in the old network namespace. It stays until the new one has reached the keeper,
+   * which undoes all disk faults when it has no agent. If the container has stopped again by then, it stays on.
+   */
+  async #successorOf(former: AgentLink): Promise<AgentLink> {
+    const { starts } = this.#life;
+    let next: AgentLink | null = null;
+    try {
+      next = await this.#startAgent();
+      await next.request('state', {});
+      await former.close();
+      return next;
+    } catch (thrown) {
+      await next?.close();
+      if (!(await this.#isRunning()) || !this.#life.alive || this.#life.starts > starts) return former;
+      await former.close();
+      throw thrown;
+    }
+  }
+
   #startAgent(): Promise<AgentLink> {
-    const { runId, labels, agentImage } = this.#request;
+    const { runId, labels, agentImage: image, hurtsDisks } = this.#request;
+    const usesKeeper = hurtsDisks && hasKeeper(this.#service);
+    this.#startsAtAgent = this.#life.starts;
     const { name: node, id } = this.#service;
     const containerName = `raft-chaos-${runId}-${node}-agent-${++this.#agentsMade}`;
-    return startGuestAgent(this.#docker, { node, guestOf: id, containerName, image: agentImage, labels });
+    return startGuestAgent(this.#docker, { node, guestOf: id, usesKeeper, containerName, image, labels });
   }
 
   /** Called when the container, and therefore its agent, has stopped. */
@@ -209,6 +243,9 @@ export class GuestAgent implements AgentLink {
     params: AgentCalls[Op]['params'],
   ): Promise<AgentCalls[Op]['answer']> {
     try {
+      const hasSurvived = hasKeeper(this.#service) && (!this.#life.alive || this.#life.starts > this.#startsAtAgent);
+      if (hasSurvived && !diskOperations.includes(op))
+        throw new ChaosError('agent-lost', `the agent of ${this.#service.name} is that of a process that has ended`);
       return await (await this.#agent).request(op, params);
     } catch (thrown) {
       return this.#afterAttaching(thrown, answersWithoutAgent[op] as AgentCalls[Op]['answer'] | undefined, (agent) =>
@@ -262,8 +299,8 @@ export class GuestAgent implements AgentLink {
     }
   }
 
-  power(): Promise<never> {
-    return Promise.reject(new ChaosError('not-possible', `${this.#service.name} was not started by the launcher`));
+  power(state: AgentCalls['power']['params']['state']): Promise<unknown> {
+    return this.request('power', { state });
   }
 
   async look(): Promise<Sighting> {

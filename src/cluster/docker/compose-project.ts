@@ -10,10 +10,19 @@ export interface ServiceContainer {
   /** The service name, which is also the node name. */
   readonly name: string;
   readonly id: string;
+  /** The container's labels, which say how docker-compose has made it. */
+  readonly labels: Readonly<Record<string, string>>;
+  /** Whether its service has several containers. */
+  readonly isReplica: boolean;
 }
 
-const projectLabel = 'com.docker.compose.project';
-const serviceLabel = 'com.docker.compose.service';
+/** Whether the container runs under the launcher, in the PID namespace of a keeper. See `compose-override.ts`. */
+export function hasKeeper({ labels }: ServiceContainer): boolean {
+  return labelNames.launcher in labels;
+}
+
+export const projectLabel = 'com.docker.compose.project';
+export const serviceLabel = 'com.docker.compose.service';
 /** The label that holds a container's one-based replica number. */
 const numberLabel = 'com.docker.compose.container-number';
 
@@ -53,7 +62,9 @@ export async function findServices(
       const names = containers.map(({ Labels }) => `'${service}-${Labels[numberLabel]}'`).sort();
       throw unsuitable(service, `has ${containers.length} containers`, `Name each of them: ${names.join(', ')}.`);
     }
-    return { name: service, id: container.Id };
+    const { Id: id, Labels: labels } = container;
+    const isReplica = running.some((other) => other.Id !== id && other.Labels[serviceLabel] === labels[serviceLabel]);
+    return { name: service, id, labels, isReplica };
   });
 }
 
@@ -80,9 +91,10 @@ export async function clientNetworks(
   containers: readonly ServiceContainer[],
 ): Promise<ReadonlyMap<string, string>> {
   const found = await Promise.all(
-    containers.map(async ({ name, id }) => {
+    containers.map(async (container) => {
+      const { name, id } = container;
       const { HostConfig, NetworkSettings } = await docker.getContainer(id).inspect();
-      refuseNamespacesOfOthers(name, HostConfig);
+      refuseNamespacesOfOthers(container, HostConfig);
       const networks = Object.entries(NetworkSettings.Networks);
       if (networks.some(([, { GlobalIPv6Address }]) => GlobalIPv6Address)) {
         throw unsuitable(name, 'has an IPv6 address', 'Partitions cut IPv4 only: leave out enable_ipv6.');
@@ -100,7 +112,8 @@ export async function clientNetworks(
   );
 }
 
-function refuseNamespacesOfOthers(service: string, { NetworkMode = '', PidMode }: Docker.HostConfig): void {
+function refuseNamespacesOfOthers(container: ServiceContainer, { NetworkMode = '', PidMode }: Docker.HostConfig): void {
+  const { name: service } = container;
   if (/^(host|none|container:)/.test(NetworkMode)) {
     throw unsuitable(
       service,
@@ -108,7 +121,7 @@ function refuseNamespacesOfOthers(service: string, { NetworkMode = '', PidMode }
       'Partitions would hit others too: leave out network_mode.',
     );
   }
-  if (PidMode)
+  if (PidMode && !hasKeeper(container))
     throw unsuitable(service, `has the processes of ${PidMode}`, 'Faults would hit others too: leave out pid.');
 }
 

@@ -36,6 +36,7 @@ import type { AgentLink } from './agent-link.ts';
 import { type ClientAddresses, clientAddresses } from './client-addresses.ts';
 import { AgentClockFaults } from './clock-faults.ts';
 import { collectNode } from './collect.ts';
+import { requireLauncher, whyNoDisks } from './compose-override.ts';
 import { findServices, restoreServices, type ServiceContainer } from './compose-project.ts';
 import { connectionsOf } from './connections.ts';
 import { AgentDiskFaults } from './disk-faults.ts';
@@ -93,7 +94,6 @@ export class DockerCluster implements Cluster {
   readonly seesLeader = null;
   readonly onStep = null;
   readonly detach: Cluster['detach'];
-  readonly notTried = [];
   readonly #options: ClusterOptions;
   readonly #dockerOptions: DockerOptions;
   readonly #environment: NodeJS.ProcessEnv;
@@ -116,8 +116,7 @@ export class DockerCluster implements Cluster {
     this.system = system;
     this.nodes = [...options.nodes, ...dependenciesOf(system).keys()];
     this.hosts = hostsOf(this.nodes, engines);
-    const hurtsDisks = dockerOptions.hurtsDisks === true && !isProject(system.image);
-    this.disks = hurtsDisks ? new AgentDiskFaults((node) => this.#linkOf(node)) : null;
+    this.disks = dockerOptions.hurtsDisks === true ? new AgentDiskFaults((node) => this.#linkOf(node)) : null;
     this.power = this.disks && this.#powerFaults(this.disks);
     this.clocks = dockerOptions.hurtsClocks === true ? new AgentClockFaults((node) => this.#podOf(node)) : null;
     this.#made = new DockerNodes({
@@ -169,6 +168,13 @@ export class DockerCluster implements Cluster {
     return this.#made.plan;
   }
 
+  get notTried(): readonly string[] {
+    const replicas = this.#services?.filter(({ isReplica }) => isReplica) ?? [];
+    return this.disks === null || replicas.length === 0
+      ? []
+      : [`${whyNoDisks(replicas)}, so their disks were never hurt`];
+  }
+
   drive<T>(scenario: Promise<T>): Promise<T> {
     return scenario;
   }
@@ -195,6 +201,8 @@ export class DockerCluster implements Cluster {
     const { say, systemOptions = {} } = this.#dockerOptions;
     const imageOptions = { system, systemOptions, environment: this.#environment, say };
     const [images] = await Promise.all([podImages(first.docker, imageOptions), this.#watchdog]);
+    if (this.#services !== null && this.disks !== null)
+      await requireLauncher(first.docker, this.#services, images.agent);
     this.#made.throwIfStopped();
     const subnet =
       this.#services === null

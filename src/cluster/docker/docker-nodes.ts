@@ -167,6 +167,7 @@ export class DockerNodes {
       portOf: (node) => programOf(system, node).port,
       labels: clusterLabels(cluster.runId, clusterId),
       agentImage: images.agent.reference,
+      hurtsDisks: this.#options.disks !== null,
       watching: (begun) => {
         this.#watch = begun;
       },

@@ -228,6 +228,8 @@ export const labelNames = {
   owner: 'raft-chaos.owner',
   /** The ID of the container that an agent is attached to. Set only if the harness did not create that container. */
   guestOf: 'raft-chaos.guest-of',
+  /** Marks a docker-compose service that runs under the launcher. The value identifies the versions of the launcher and of its keeper. */
+  launcher: 'raft-chaos.launcher',
 } as const;
 
 export type Labels = Readonly<Record<string, string>>;

@@ -15,7 +15,7 @@ import { nodeImageFolder } from './images.ts';
  * The path of the launcher in the node's container. The launcher is a small executable that sets up the interception of system calls and then runs
  * the node's program. The agent recognizes the node's process by this path.
  */
-const launcherPath = '/raft-chaos-launch';
+export const launcherPath = '/raft-chaos-launch';
 
 /** The faults that a run needs to intercept system calls for. Each slows those calls down. With neither, nodes start without the launcher. */
 export interface Intercepted {

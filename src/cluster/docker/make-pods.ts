@@ -198,13 +198,13 @@ export function startAgent({ docker, share }: Engine, options: AgentOptions): Pr
   });
 }
 
-/** Starts an agent in the namespaces of the existing container with ID `guestOf`. */
+/** Starts an agent in the namespaces of the existing container with ID `guestOf`. `usesKeeper` lets it hurt the disk through the container's keeper. */
 export async function startGuestAgent(
   docker: Docker,
-  { guestOf, ...options }: CommonOptions & { readonly guestOf: string },
+  { guestOf, usesKeeper, ...options }: CommonOptions & { readonly guestOf: string; readonly usesKeeper: boolean },
 ): Promise<AgentLink> {
   const { link } = await startedAgent(docker, options, {
-    Env: ['RAFT_CHAOS_GUEST=yes'],
+    Env: ['RAFT_CHAOS_GUEST=yes', ...(usesKeeper ? ['RAFT_CHAOS_KEEPER=yes'] : [])],
     Labels: { [labelNames.guestOf]: guestOf },
     HostConfig: { NetworkMode: `container:${guestOf}`, PidMode: `container:${guestOf}` },
   });

@@ -36,7 +36,7 @@ export function nodeDisk({ ask }: Helper): NodeDisk {
       return path === undefined ? null : { path, byte: Number(byte), bit };
     },
     flipBack: async ({ path, byte, bit }) => void (await ask(`flip-back ${byte} ${bit} ${path}`)),
-    report: async () => reportOf(await ask('counts')),
+    report: async () => diskReportOf(await ask('counts')),
   };
 }
 
@@ -51,7 +51,8 @@ function ruleOf(impairment: DiskImpairment): string {
   }
 }
 
-function reportOf(line: string): DiskReport {
+/** Parses the helper's answer to `counts`. Missing counts are 0. */
+export function diskReportOf(line: string): DiskReport {
   const words = line.split(' ');
   const [operations = 0, ENOSPC = 0, EIO = 0, slowed = 0, slowedS = 0, soundSyncs = 0, soundSyncsS = 0, ...more] = words
     .slice(0, 10)

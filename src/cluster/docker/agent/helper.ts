@@ -1,7 +1,11 @@
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { connect } from 'node:net';
 import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Delays } from '../../../base/conditions.ts';
 import { ChaosError } from '../../../base/errors.ts';
+import { patientDeadline } from '../../../base/real/patience.ts';
 
 /** A Perl program that does things the agent cannot do from Node.js. It replies to each request with a single line. */
 export interface Helper {
@@ -71,6 +75,34 @@ export function launcherHelper(): LauncherHelper {
       return (await helper).ask(request);
     },
   };
+}
+
+/** The socket of a keeper (`keeper.ts`), in its own container. */
+export const keeperSocket = '/tmp/keeper';
+const keeperStartMs = 5000;
+
+/**
+ * Returns the helper for the disk of a container that the harness did not create. It is that of the keeper which owns this PID namespace, and which
+ * may have been started only a moment ago. Without a keeper, requests have no effect and get empty answers.
+ */
+export async function guestHelper(): Promise<Helper> {
+  if (process.env['RAFT_CHAOS_KEEPER'] !== 'yes') return { ask: async () => '' };
+  for (const deadline = patientDeadline(keeperStartMs); ; await sleep(50)) {
+    const socket = connect(`/proc/1/root${keeperSocket}`);
+    try {
+      await once(socket, 'connect');
+    } catch (thrown) {
+      if (deadline.isOver()) throw thrown;
+      continue;
+    }
+    const lines = createInterface({ input: socket })[Symbol.asyncIterator]();
+    return {
+      ask: async (request) => {
+        socket.write(`${request}\n`);
+        return (await lines.next()).value;
+      },
+    };
+  }
 }
 
 /** Formats a delay for the helpers: its kind, followed by its parameters in seconds. */

@@ -14,7 +14,7 @@ import { asChaosError } from '../../../base/errors.ts';
 import { nodeClocks } from './clocks.ts';
 import { tryConnection } from './connection.ts';
 import { nodeDisk } from './disk.ts';
-import { launcherHelper } from './helper.ts';
+import { guestHelper, launcherHelper } from './helper.ts';
 import { loadMeter } from './load.ts';
 import { nftVersion, packetFilter, removePacketFilter } from './packet-filter.ts';
 import { prober } from './prober.ts';
@@ -46,7 +46,7 @@ const probes = prober();
 const processes = nodeProcesses();
 const launcher = launcherHelper();
 const clocks = nodeClocks(processes, launcher);
-const disk = nodeDisk(launcher);
+const disk = nodeDisk(isGuest ? await guestHelper() : launcher);
 const load = loadMeter(() => processes.threads());
 
 createInterface({ input: process.stdin })

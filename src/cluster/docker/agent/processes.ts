@@ -117,19 +117,27 @@ function movingThreads(threads: string): NodeProcess[] {
   });
 }
 
-/** Returns the node's live processes. Excludes processes in the agent's mount namespace, which belong to the agent. */
+/**
+ * Returns the node's live processes. Containers are told apart by their mount namespaces. Excluded are the agent's own container, and any that is in
+ * another network namespace: a keeper (`keeper.ts`), or the agent from before a restart.
+ */
 function living(proc: string): NodeProcess[] {
-  const mine = readlinkSync(`${proc}/self/ns/mnt`);
-  return readdirSync(proc).flatMap((name) => {
+  const namespace = (name: string, kind: 'mnt' | 'net'): string => readlinkSync(`${proc}/${name}/ns/${kind}`);
+  const others = new Set([namespace('self', 'mnt')]);
+  const network = namespace('self', 'net');
+  const found = readdirSync(proc).flatMap((name) => {
     if (!/^\d+$/.test(name)) return [];
     try {
       const stat = parseStat(readFileSync(`${proc}/${name}/stat`, 'utf8'));
       if (stat === null || stat.state === 'Z' || stat.state === 'X') return [];
-      return readlinkSync(`${proc}/${name}/ns/mnt`) === mine ? [] : [{ pid: Number(name), ...stat }];
+      const mounts = namespace(name, 'mnt');
+      if (stat.parent === 0 && namespace(name, 'net') !== network) others.add(mounts);
+      return [{ process: { pid: Number(name), ...stat }, mounts }];
     } catch {
       return []; // It ended while it was being looked at.
     }
   });
+  return found.flatMap(({ process, mounts }) => (others.has(mounts) ? [] : [process]));
 }
 
 /**

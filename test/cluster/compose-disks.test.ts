@@ -1,0 +1,90 @@
+import { exec } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { present } from '../../src/base/assert.ts';
+import type { ChaosError } from '../../src/base/errors.ts';
+import { baseImage } from '../../src/cluster/docker/base-image.ts';
+import { DockerCluster } from '../../src/cluster/docker/docker-cluster.ts';
+import { connectEngine } from '../../src/cluster/docker/engine.ts';
+import { TestedNode } from '../../src/system/tested-node.ts';
+import { isLong } from '../support/long.ts';
+import { needsDocker, needsProgram } from '../support/needs.ts';
+import { store, storeProgram } from './disk-store.ts';
+import { containerOf, leftovers, newRunId, say, until } from './docker-support.ts';
+
+const canRun = isLong && (await needsDocker()) && needsProgram('docker-compose', 'version');
+
+describe.skipIf(!canRun)('the disks of a compose project', { timeout: 120_000 }, () => {
+  const project = newRunId();
+  const runId = newRunId();
+  let directory: string;
+  const shell = (command: string) => promisify(exec)(command, { cwd: directory });
+  const clusterOf = (...nodes: readonly string[]) =>
+    new DockerCluster(
+      { runId, nodes, seed: 1 },
+      { say, system: { ...store, image: { compose: project, services: nodes } }, hurtsDisks: true },
+    );
+  const ask = (cluster: DockerCluster, path: string) => new TestedNode('db', cluster, 10_000).get<string>(path);
+  const restarted = async (cluster: DockerCluster) => {
+    await cluster.restart('db');
+    expect(await cluster.observe('db')).toMatchObject({ state: 'running' });
+    return until('db answers', 30_000, () => new TestedNode('db', cluster, 1000).get<string>('/'));
+  };
+
+  beforeAll(async () => {
+    directory = mkdtempSync(join(tmpdir(), 'compose disks-'));
+    const { reference: image } = await baseImage((await connectEngine()).docker, process.env, say);
+    // The entrypoint has a variable that is not meant for docker-compose.
+    const db = { image, user: 'nobody', entrypoint: ['sh', '-c', 'exec node -e "$$0"'], command: [storeProgram] };
+    const services = { db, web: { ...db, scale: 2 } };
+    writeFileSync(join(directory, 'docker-compose.yml'), JSON.stringify({ version: '2.4', services }));
+    await shell(`docker-compose -p ${project} up -d`);
+  }, 180_000);
+  afterAll(async () => {
+    await shell(`docker-compose -p ${project} down --timeout 0 --remove-orphans`);
+    rmSync(directory, { recursive: true });
+  }, 120_000);
+
+  it('cannot be hurt if all containers are replicas', async () => {
+    const cluster = clusterOf('web-1', 'web-2');
+    await expect(cluster.start().finally(() => cluster.stop())).rejects.toThrow(
+      'web-1 and web-2 cannot take the launcher',
+    );
+  });
+
+  it('are hurt after the restart that the error names', async () => {
+    const refused = clusterOf('db', 'web-1');
+    const error = (await refused.start().catch((thrown: unknown) => thrown)) as ChaosError;
+    await refused.stop();
+    expect(error).toMatchObject({ code: 'needs-launcher' });
+    await shell(`${error.remedy?.split('\n')[1]} --timeout 0`);
+
+    const cluster = clusterOf('db', 'web-1');
+    try {
+      await cluster.start();
+      const disks = present(cluster.disks, 'disks were asked for');
+      expect(cluster.notTried).toEqual([expect.stringContaining('web-1 cannot take the launcher')]);
+      await ask(cluster, '/synced/a');
+      expect(await ask(cluster, '/unsynced/b')).toBe('ab');
+      await disks.impair('full', 'db', { kind: 'full' });
+      await Promise.all(['db', 'web-1'].map((node) => cluster.power?.cut(node)));
+      expect(await cluster.observe('db')).toMatchObject({ state: 'dead', detail: 'power off' });
+      expect(await disks.counters('db')).toMatchObject({ lostWrites: 1 });
+      expect(await disks.flipBit('rot', 'db', 0, 1)).toMatchObject({ path: expect.stringMatching(/text$/) });
+      await cluster.restart('web-1');
+      expect(await restarted(cluster)).toBe('c');
+      // The new agent has the container's new network, and the faults have outlasted the change of agents.
+      await until('both links are open', 10_000, async () => (await cluster.partitions.probe())[1] ?? null);
+      expect(await ask(cluster, '/synced/d')).toBe('ENOSPC');
+      // Nobody is left to undo the faults but the keeper.
+      await (await containerOf(runId, 'db', 'agent')).kill();
+      await expect.poll(() => ask(cluster, '/synced/e'), { timeout: 10_000 }).toBe('ae');
+    } finally {
+      await cluster.stop();
+    }
+    expect(await leftovers((await connectEngine()).docker, runId)).toEqual([]);
+  });
+});
