@@ -38,7 +38,7 @@ my %files;
 my %written;
 # The flipped bits, by the bit and what `flip` has printed: [handle, byte, bit, the place of the bytes around it, these bytes].
 my %flipped;
-my ($listener, $program, $program_end, $disk, @rules, @late, @stopped, $left, $stopped_at, $rests);
+my ($listener, $former_listener, $program, $program_end, $disk, @rules, @late, @stopped, $left, $stopped_at, $rests);
 $| = 1;
 
 sub slurp { open my $file, '<', shift or return ''; local $/; return <$file> // '' }
@@ -284,6 +284,7 @@ while (1) {
   threads_stopped() if vec $ready, fileno stops(), 1;
   next if !defined $listener;
   # The listener itself does not show the end of the program while a child that nobody has waited for is left, except on the latest kernels.
-  if (vec $ready, fileno $program_end, 1) { undef $listener; @late = @stopped = () }
+  # It is kept open, or the calls of children that are about to be killed would fail, and they would report a broken disk.
+  if (vec $ready, fileno $program_end, 1) { ($former_listener, $listener) = $listener; @late = @stopped = () }
   elsif (vec $ready, fileno $listener, 1) { arrived() }
 }
