@@ -33,8 +33,8 @@ export function judgeRun(options: RunOptions, history: readonly Operation[], lim
     // Check for crashes first, because a crash may explain a lack of progress or a failed recovery.
     crashes: checkCrashes,
     progress: (operations: readonly Operation[]) => {
-      // Simulated nodes and the built-in node start at once. Other programs may take as long as they may to recover.
-      const startMs = options.backend === 'docker' && options.foreign !== null ? options.recoveryTimeoutMs : 0;
+      // Simulated nodes start at once. A real process takes seconds on a busy machine, so it may take as long as it may to recover.
+      const startMs = options.backend === 'docker' ? options.recoveryTimeoutMs : 0;
       const progress = checkProgress(operations, patienceMsOf(options), machine, startMs);
       // A normal run must also complete enough operations to be meaningful. A scripted run is exempt, because a script is short by design.
       return options.script === null ? withEnough(progress, loadOf(options, operations, machine)) : progress;
