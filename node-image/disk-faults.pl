@@ -219,7 +219,8 @@ sub bytes_at { my ($handle, $at, $length) = @_; sysseek $handle, $at, 0; sysread
 sub used_size {
   my $handle = shift;
   for (my $at = int((-s $handle) / 65536) * 65536; $at >= 0; $at -= 65536) {
-    return $at + $+[0] if bytes_at($handle, $at, 65536) =~ /^.*[^\0]/s;
+    my $block = bytes_at($handle, $at, 65536);
+    return $at + $+[0] if $block ne "\0" x length $block and $block =~ /^.*[^\0]/s;
   }
   return 0;
 }
