@@ -9,7 +9,7 @@
 #   halt            lets all calls wait from now on, because the power is about to go.
 #   rest            undoes all faults, and lets calls pass unrecorded until the next `rules`.
 #   lose            after the end of the node: undoes all writes that were not synced, but may leave some sectors of one.
-#   flip SHARE BIT  flips a bit in the file to which the node has written most. A share of 0 is its start, 1 its end. Prints the byte and the path.
+#   flip SHARE BIT  flips a bit in the file that the node has synced, or else written, most often. A share of 0 is its start, 1 its end. Prints the byte and the path.
 #   flip-back BYTE BIT PATH
 #   clocks PATCH    see clock-faults.pl.
 #   counts          prints the counts below, whether the calls are stopped, and the call at which they were.
@@ -34,7 +34,7 @@ my %named = (truncate => 0, rename => 1, renameat => 3, renameat2 => 3, unlink =
 my %count = map { $_ => 0 } my @counted = qw(operations enospc eio slowed slowed_s sound_syncs sound_syncs_s lost torn refused_in_life);
 # The files with writes that were not synced, by device and inode. Each write is [place, length, the bytes that it replaced, the size of the file before].
 my %files;
-# The files to which the node has written, by device and inode: [handle, number of writes]. The handle reaches the file also when the node does not run.
+# The files to which the node has written, by device and inode: [handle, number of writes, number of syncs]. The handle reaches the file also when the node does not run.
 my %written;
 # The flipped bits, by the bit and what `flip` has printed: [handle, byte, bit, the place of the bytes around it, these bytes].
 my %flipped;
@@ -158,8 +158,9 @@ sub change_of {
 sub keep {
   my ($write, $link) = @_;
   my ($at, $length, $size) = @$write{qw(at length size)};
-  my $written = $written{$write->{file}} // do { sysopen my $handle, $link, O_RDWR or return; $written{$write->{file}} = [$handle, 0] };
+  my $written = $written{$write->{file}} // do { sysopen my $handle, $link, O_RDWR or return; $written{$write->{file}} = [$handle, 0, 0] };
   $written->[1]++ unless $write->{cut} || $write->{allots};
+  $written->[2]++ if $write->{synced};
   # A write that is synced itself makes the whole file durable here, which a disk may do. So nothing durable is ever taken back.
   return delete $files{$write->{file}} if $write->{synced};
   my $file = $files{$write->{file}} //= { handle => $written->[0], writes => [] };
@@ -177,6 +178,7 @@ sub sync_now {
   if ($call eq 'msync' || !-f _) { delete $files{"$found[0]:$found[1]"} if @found; return (0, 1) }
   # A power cut would take nothing from this file. After a crash PostgreSQL syncs a thousand such files, and each sync makes the real disk wait.
   return (0, 0) unless $files{"$found[0]:$found[1]"};
+  $written{"$found[0]:$found[1]"}[2]++;
   sysopen my $file, $link, O_RDONLY or return (0, 1);
   return ($! + 0, 0) if system_call($call, fileno $file) != 0;
   delete $files{"$found[0]:$found[1]"};
@@ -236,7 +238,7 @@ sub asked {
   return print clocks_asked(@words), "\n" if $request eq 'clocks';
   if ($request eq 'flip') {
     # A file without a name was deleted.
-    my ($most) = sort { $b->[1] <=> $a->[1] } grep { (stat $_->[0])[3] && -s _ } values %written;
+    my ($most) = sort { $b->[2] <=> $a->[2] || $b->[1] <=> $a->[1] } grep { (stat $_->[0])[3] && -s _ } values %written;
     my $size = $most && used_size($most->[0]) or return print "\n";
     my ($handle, $byte, $bit) = ($most->[0], int($words[0] * ($size - 1)), $words[1]);
     my ($place, $from) = ("$byte " . name_of($handle), $byte < 16 ? 0 : $byte - 16);

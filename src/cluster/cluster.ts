@@ -290,8 +290,11 @@ export interface Cluster {
   upgrade(node: string): Promise<string>;
   /** Inspects a node from the outside: its process state according to the kernel, and whether its client port accepts connections. */
   observe(node: string): Promise<NodeObservation>;
-  /** Returns the last lines of a node's output, or an empty string if there is none. Also works for dead nodes. */
-  lastWords(node: string): Promise<string>;
+  /**
+   * Returns the last lines of a node's output, or an empty string if there is none. Also works for dead nodes. If a node in Docker has printed a line
+   * that matches `about` since its last start, returns the last such line instead, because databases print much after an error.
+   */
+  lastWords(node: string, about?: RegExp): Promise<string>;
   /** Fault injectors for links, power, disks, clocks, addresses and node data. Each is null if the backend does not support it. */
   readonly network: NetworkFaults | null;
   readonly power: PowerFaults | null;

@@ -113,7 +113,7 @@ async function effectOn(
     [...before].map(async ([node, then]) => {
       const now = await disks.counters(node);
       const { detail } = await cluster.observe(node);
-      const words = await cluster.lastWords(node);
+      const words = await cluster.lastWords(node, fault === 'slow' ? undefined : errorWords[fault]);
       const { isVisible, sentence } = fault === 'slow' ? slowness(then, now) : refusal(fault, then, now, words);
       return {
         isVisible,
@@ -127,6 +127,8 @@ async function effectOn(
     observed: { felt: seen.map(({ isVisible }) => isVisible) },
   };
 }
+
+const errorWords = { full: /ENOSPC|no space left/i, eio: /\bEIO\b|input\/output error|i\/o error/i };
 
 interface DiskEffect {
   readonly isVisible: boolean;
@@ -145,20 +147,27 @@ function slowness(then: DiskCounters, now: DiskCounters): DiskEffect {
 
 function refusal(fault: 'full' | 'eio', then: DiskCounters, now: DiskCounters, words: string): DiskEffect {
   const code = fault === 'full' ? 'ENOSPC' : 'EIO';
-  const named = fault === 'full' ? /ENOSPC|no space left/i : /\bEIO\b|input\/output error|i\/o error/i;
   const refused = now.refused[code] - then.refused[code];
   return {
-    isVisible: refused > 0 && named.test(words),
+    isVisible: refused > 0 && errorWords[fault].test(words),
     sentence: `refused ${refused} of ${now.operations - then.operations} calls`,
   };
 }
 
 /** Matches what programs print when they find a damaged file. */
-const damageWords = /cannot start|corrupt|checksum|\bcrc\b|bad file format/i;
+const damageWords = /cannot start|corrupted|(checksum|crc) (mismatch|error)|incorrect .*checksum|bad file format/i;
+/** Matches the state of a process that has ended with an error, and not by SIGKILL. */
+const endedByItself = /^exited with (?!0|137)/;
+
+/** Shortens a node's last output to 200 characters: its beginning, unless damage is mentioned later. */
+function onDamage(words: string): string {
+  const found = damageWords.exec(words);
+  return words.slice(0, Math.max(200, found === null ? 0 : found.index + found[0].length)).slice(-200);
+}
 
 /**
  * Creates a fault that kills nodes and flips one bit in each node's log. A node may refuse to start until the bit is flipped back. The fault counts
- * as effective if a node's last output mentions damage.
+ * as effective if a node ends with an error, or its last output mentions damage.
  */
 function flipped(nodes: readonly string[], flips: readonly Flip[], cluster: Cluster): Fault {
   const disks = present(cluster.disks, 'only what can be injected is aimed');
@@ -182,16 +191,14 @@ function flipped(nodes: readonly string[], flips: readonly Flip[], cluster: Clus
       const seen = await Promise.all(
         nodes.map(async (node) => ({
           ...(await cluster.observe(node)),
-          words: await cluster.lastWords(node),
+          words: onDamage(await cluster.lastWords(node, damageWords)),
         })),
       );
       for (const place of nodes.keys()) await disks.mend(`${name} ${place}`);
       await Promise.all(nodes.map((node) => cluster.restart(node)));
       return {
-        evidence: seen.map(
-          ({ detail, words }, at) => `${nodes[at]}: process ${detail}, last words: ${words.slice(0, 200)}`,
-        ),
-        effective: seen.some(({ words }) => damageWords.test(words)),
+        evidence: seen.map(({ detail, words }, at) => `${nodes[at]}: process ${detail}, last words: ${words}`),
+        effective: seen.some(({ detail, words }) => damageWords.test(words) || endedByItself.test(detail)),
         observed: { states: seen.map(({ state }) => state) },
       };
     },

@@ -173,6 +173,7 @@ export function faultConformance(subject: () => Cluster, isGuest: () => boolean)
         await untilBroadcast(cluster, other, `while the disk is ${impairment.kind}`);
         await until(cluster, 'the node ends', async () => (await cluster.observe(node)).state === 'dead');
         expect(await cluster.lastWords(node)).toMatch(impairment.kind === 'full' ? /ENOSPC/ : /EIO/);
+        if (cluster.backend === 'docker') expect(await cluster.lastWords(node, /is ready/)).toMatch(/^.* is ready.*$/);
         expect(await refusals()).toBeGreaterThan(before);
         await disks.mend('broken');
         await cluster.restart(node);

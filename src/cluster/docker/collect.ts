@@ -85,10 +85,19 @@ export async function dataArchiveOf(container: Docker.Container): Promise<NodeJS
 
 /**
  * Returns the last informative lines of a container's output, plus a note if it was OOM-killed. For a restarted container, only output since the
- * restart is included.
+ * restart is included. If one of its last 5,000 lines since then matches `about`, returns the last such line instead, up to 80 characters after the match.
  */
-export async function lastWords(container: Docker.Container): Promise<string> {
+export async function lastWords(container: Docker.Container, about?: RegExp): Promise<string> {
   const { State } = await container.inspect();
+  if (about !== undefined) {
+    // The engine notes the start only after the program has begun to run.
+    const { stdout, stderr } = await output(container, { tail: 5000, since: Date.parse(State.StartedAt) / 1000 - 1 });
+    const lines = Buffer.concat([...stdout, ...stderr])
+      .toString('utf8')
+      .split('\n');
+    const found = about.exec(lines.findLast((line) => about.test(line)) ?? '');
+    if (found !== null) return found.input.slice(0, found.index + found[0].length + 80);
+  }
   const endedBefore = Date.parse(State.FinishedAt) / 1000;
   const { stdout, stderr } = await output(container, {
     tail: 100,

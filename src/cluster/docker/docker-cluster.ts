@@ -281,8 +281,8 @@ export class DockerCluster implements Cluster {
     return this.#processOf(node).observe();
   }
 
-  async lastWords(node: string): Promise<string> {
-    return this.#made.lastWords(node);
+  async lastWords(node: string, about?: RegExp): Promise<string> {
+    return this.#made.lastWords(node, about);
   }
 
   connections(): Promise<readonly NodeConnection[]> {

@@ -102,9 +102,9 @@ export class DockerNodes {
     return this.#pods.get(node);
   }
 
-  async lastWords(node: string): Promise<string> {
+  async lastWords(node: string, about?: RegExp): Promise<string> {
     const pod = this.#pods.get(node);
-    return pod === undefined ? '' : withinMs(wordsMs, lastWords(pod.process.container));
+    return pod === undefined ? '' : withinMs(wordsMs, lastWords(pod.process.container, about));
   }
 
   /** Creates the containers for all nodes, and resolves to their subnet. `dependenciesReady` is called to wait until the dependencies are ready. */

@@ -19,7 +19,7 @@ export interface NodeDisk {
   halt(): Promise<void>;
   /** Undoes the node's unsynced writes. Call this after the node has exited. */
   lose(): Promise<void>;
-  /** Flips a bit in the node's most heavily written file. Resolves to null if the node has written nothing. */
+  /** Flips a bit in the file that the node has synced most often, which is usually its log. Resolves to null if the node has written nothing. */
   flip(share: number, bit: number): Promise<FlippedBit | null>;
   flipBack(flipped: FlippedBit): Promise<void>;
   report(): Promise<DiskReport>;

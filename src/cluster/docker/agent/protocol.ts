@@ -79,7 +79,7 @@ export interface AgentCalls {
   stopDisk: { params: { readonly atCall: number }; answer: null };
   diskReport: { params: object; answer: DiskReport };
   /**
-   * Flips a bit in the node's most heavily written file. `share` is the relative offset in the file, from 0 to 1. Returns null if the node has
+   * Flips a bit in the node's most often synced file. `share` is the relative offset in the file, from 0 to 1. Returns null if the node has
    * written nothing.
    */
   flipBit: { params: { readonly share: number; readonly bit: number }; answer: FlippedBit | null };
