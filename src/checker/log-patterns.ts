@@ -71,7 +71,7 @@ const listedPerKind = 10;
 export function searchLogs(
   logs: Iterable<NodeLog>,
   patterns: readonly LogPattern[],
-  isHarmless: (line: string) => boolean = () => false,
+  isHarmless: (line: string, node: string, kind: string) => boolean = () => false,
 ): NodeLogsValue {
   const compiled = patterns.map(({ kind, pattern, except }) => ({
     kind,
@@ -91,7 +91,7 @@ export function searchLogs(
       const match = compiled.find(
         ({ pattern, except }) => line.search(pattern) >= 0 && (except === null || line.search(except) < 0),
       );
-      if (match === undefined || isHarmless(line)) continue;
+      if (match === undefined || isHarmless(line, node, match.kind)) continue;
       const { kind } = match;
       const isListed = failing.filter((found) => found.kind === kind).length < listedPerKind;
       if (isListed) failing.push({ kind, node, source, line: number, text: shortened(line.trim()) });

@@ -1,3 +1,4 @@
+import { isTexts, recordOf } from '../base/value-checks.ts';
 import type { NewOperation } from '../history/operation.ts';
 
 export interface OperationCounts {
@@ -11,6 +12,8 @@ export class RunTally {
   readonly #counts = { ok: 0, fail: 0, info: 0 };
   readonly #faults = new Map<string, string>();
   #lastError = '';
+  /** The nodes whose disks were made full or faulty, or had a bit flipped. */
+  readonly damagedNodes = new Set<string>();
 
   /** The message of the latest error of a client. Empty if there was none. */
   get lastError(): string {
@@ -32,8 +35,10 @@ export class RunTally {
       this.#lastError = error?.message ?? this.#lastError;
       return;
     }
-    const { fault, description } = (value ?? {}) as { fault?: unknown; description?: unknown };
+    const { fault, description, hit, target } = recordOf(value);
     if (typeof fault !== 'string') return;
+    if (f === 'start-disk' && isTexts(hit) && recordOf(target)['fault'] !== 'slow')
+      for (const node of hit) this.damagedNodes.add(node);
     const words = typeof description === 'string' ? ` ${description}` : '';
     if (f.startsWith('start-') && type === 'invoke') this.#faults.set(fault, f.slice('start-'.length) + words);
     if (f.startsWith('stop-') && type === 'info') this.#faults.delete(fault);

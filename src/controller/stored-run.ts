@@ -4,7 +4,6 @@ import { join, relative } from 'node:path';
 import { asChaosError, ChaosError, writeError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
 import type { DriverErrorValue } from '../checker/driver-errors.ts';
-import { crashPatterns, searchLogs } from '../checker/log-patterns.ts';
 import type { Results } from '../checker/verdict.ts';
 import type { Cluster, DetachedNode } from '../cluster/cluster.ts';
 import { FileSink } from '../history/file-sink.ts';
@@ -32,7 +31,7 @@ import {
 } from './run-folder.ts';
 import { type OperationCounts, RunTally } from './run-tally.ts';
 import type { NoReturn } from './shrink/no-return.ts';
-import { readNodeLogs } from './stored-logs.ts';
+import { readNodeLogs, searchNodeLogs } from './stored-logs.ts';
 import { versions } from './versions.ts';
 
 export interface StoredRunRequest {
@@ -202,17 +201,9 @@ async function collect(cluster: Cluster, recorder: Recorder, folder: string): Pr
 }
 
 /** Scans the nodes' output for signs of crashes and records them in the history, so that the run can be judged from its history alone. */
-function recordLogs(
-  recorder: Recorder,
-  folder: string,
-  { failingLines = [], harmlessLines = [], restart }: SystemDefinition,
-): void {
-  const own = failingLines.map((pattern) => ({ kind: 'failing-line', pattern }));
-  // If a supervisor restarts the nodes, crashes are expected, so crash output does not indicate a failure.
-  const general = crashPatterns.filter(({ kind }) => restart === undefined || kind !== 'crash');
-  const isHarmless = (line: string): boolean => harmlessLines.some((pattern) => line.search(pattern) >= 0);
+function recordLogs(recorder: Recorder, folder: string, system: SystemDefinition): void {
   recorder.record({ type: 'invoke', process: 'nemesis', f: 'node-logs' });
-  const value = searchLogs(readNodeLogs(folder), [...own, ...general], isHarmless);
+  const value = searchNodeLogs(readNodeLogs(folder), system, recorder.damagedNodes);
   recorder.record({ type: 'info', process: 'nemesis', f: 'node-logs', value });
 }
 
@@ -317,6 +308,10 @@ class Recorder {
       this.failure = error;
       this.#request.interrupt.request();
     }
+  }
+
+  get damagedNodes(): ReadonlySet<string> {
+    return this.#tally.damagedNodes;
   }
 
   /** Records an error event from a database driver. The number of recorded events is capped, because a driver may emit them indefinitely. */

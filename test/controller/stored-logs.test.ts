@@ -1,0 +1,15 @@
+import { expect, it } from 'vitest';
+import { RunTally } from '../../src/controller/run-tally.ts';
+import { searchNodeLogs } from '../../src/controller/stored-logs.ts';
+
+it('does not blame a node for giving up on a disk that a fault has broken', () => {
+  const tally = new RunTally();
+  for (const [node, fault] of Object.entries({ n1: 'eio', n2: 'slow' })) {
+    const value = { fault: `disk-${node}`, hit: [node], target: { fault } };
+    tally.count({ process: 'nemesis', type: 'invoke', f: 'start-disk', value });
+  }
+  const lines = ['PANIC:  could not write to log file: Input/output error', 'WARNING: DATA RACE'];
+  const logs = ['n1', 'n2'].map((node) => ({ node, source: 'stderr.log', lines }));
+  const { failing } = searchNodeLogs(logs, {}, tally.damagedNodes);
+  expect(failing.map(({ node, kind }) => `${node} ${kind}`)).toEqual(['n1 data-race', 'n2 crash', 'n2 data-race']);
+});
