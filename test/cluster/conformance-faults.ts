@@ -131,7 +131,8 @@ export function faultConformance(subject: () => Cluster, isGuest: () => boolean)
         await untilAnswers(cluster, node);
         await untilDelivered(cluster, node, [`1 at call ${call}`]);
       }
-      for (const call of cut) expect(call).toMatch(/^(write|fdatasync) of .*log-/);
+      // After a restart a node also notes the starts of its peers in its identity file.
+      for (const call of cut) expect(call).toMatch(/^(write|fdatasync|rename) of .*(log-|identity|data$)/);
       expect(await power.cutBefore(node, 1_000_000, 10)).toBeNull();
       await cluster.restart(node);
       await untilAnswers(cluster, node);
