@@ -4,6 +4,7 @@ import { systemAnswer } from '../cluster/status.ts';
 import type { ClusterPlan, SystemOption } from '../system/definition.ts';
 import { TestedNode } from '../system/tested-node.ts';
 import type { Evidence, Fault, NemesisKind } from './nemesis.ts';
+import { scheduleOptions } from './schedule.ts';
 import { leavesQuorum, NodeTargets, nodesOf, targetOption } from './targets.ts';
 
 /**
@@ -14,7 +15,7 @@ export interface NemesisDefinition<Seen = unknown> {
   /** The name shown in reports. Lower-case letters, digits and hyphens, such as `fill-memory`. */
   readonly name: string;
   readonly summary: string;
-  /** Additional options, beyond the standard `target`, `nodes`, `every`, `for` and `at`. */
+  /** Additional options, beyond the standard `target`, `nodes`, `every`, `for`, `times` and `at`. */
   readonly options?: Readonly<Record<string, SystemOption>>;
   /** Starts the fault. If this method rejects, the fault is considered ineffective, but `heal` is still called. */
   readonly inject: (fault: OwnFault) => Promise<unknown>;
@@ -43,8 +44,14 @@ export interface OwnFault {
 const observeTimeoutMs = 1000;
 const orderTimeoutMs = 10_000;
 
-/** Defines a nemesis for `raft-chaos run --nemesis FILE`. Throws a UsageError if a required part is missing. */
+/** Defines a nemesis for `raft-chaos run --nemesis FILE`. Throws a UsageError if a required part is missing, or an option has a standard name. */
 export function defineNemesis<Seen>(definition: NemesisDefinition<Seen>): NemesisDefinition<Seen> {
+  const taken = Object.keys(definition?.options ?? {}).find((name) => name in { ...targetOption, ...scheduleOptions });
+  if (taken !== undefined) {
+    throw new UsageError('bad-nemesis', `defineNemesis: every nemesis has the option ${taken} already`, {
+      remedy: 'Give your option another name.',
+    });
+  }
   const lacks = (['inject', 'observe', 'hasEffect'] as const).filter(
     (name) => typeof definition?.[name] !== 'function',
   );

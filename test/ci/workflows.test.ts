@@ -31,6 +31,9 @@ const leftOut = {
   'Run all checks': 'these tests are among them',
   Publish: 'npm asks GitHub who publishes',
   'Compare programs with simulated ones': 'it installs some hundred packages',
+  'Install the compiler for the simulated Redis, and micromamba for old versions of databases':
+    'it changes the machine',
+  'Find the bugs again': 'it takes hours, and a test of its own runs one simulated row',
   'Plant mistakes': 'it takes hours, and one of these tests plants a single one',
 };
 const runHere = [

@@ -106,7 +106,7 @@ it.each([
   [
     'ends with another status',
     'process.on("SIGTERM", () => setTimeout(() => process.exit(3), 50))',
-    'exited with 1',
+    'exited with 3',
     50,
   ],
   ['ignores the signal', 'process.on("SIGTERM", () => undefined)', 'killed', 10_000],

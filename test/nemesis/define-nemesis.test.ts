@@ -12,10 +12,10 @@ interface Status {
 const restarts: NemesisDefinition<number> = {
   name: 'restarts',
   summary: 'starts nodes anew',
-  options: { times: { summary: 'how often', default: '2' } },
+  options: { kills: { summary: 'how often', default: '2' } },
   inject: async ({ nodes, options, cluster }) => {
     for (const { name } of nodes) {
-      for (let time = 0; time < Number(options['times']); time++) {
+      for (let time = 0; time < Number(options['kills']); time++) {
         await cluster.kill(name);
         await cluster.restart(name);
       }
@@ -33,7 +33,7 @@ async function faultOf(definition: NemesisDefinition<number>, options = '') {
 }
 
 it("a user's nemesis hits nodes, and its effect is observed independently", async () => {
-  const { results, fault } = await faultOf(restarts, ':times=3');
+  const { results, fault } = await faultOf(restarts, ':kills=3');
   expect(results.valid, results.summary).toBe(true);
   expect(fault).toMatchObject({ nemesis: 'restarts', hit: ['n2'], effective: true });
   expect(fault?.evidence).toContain('n2: before, 1');
@@ -62,5 +62,7 @@ it('all nodes that it has stopped run again after the fault', async () => {
 it('refuses a definition without functions, and a name that is already used', () => {
   expect(() => defineNemesis({ name: 'x' } as NemesisDefinition)).toThrow('without inject, observe, hasEffect');
   expect(() => defineNemesis({ ...restarts, name: 'a b' })).toThrow('"a b"');
+  const options = { times: { summary: 'how often', default: '2' } };
+  expect(() => defineNemesis({ ...restarts, options })).toThrow('has the option times already');
   expect(() => addNemesis('./another.ts', { ...restarts, name: 'kill' })).toThrow('another nemesis kill');
 });

@@ -161,7 +161,7 @@ export class SimNode {
   }
 
   /** Stops the program. Does nothing if the node is dead. */
-  end(how: 'killed' | 'exited with 0' | 'exited with 1'): void {
+  end(how: 'killed' | `exited with ${number}`): void {
     if (this.state === 'dead') return;
     this.host.crash();
     this.#isDead(how);
@@ -223,20 +223,21 @@ export class SimNode {
     const mayFail = this.#program.system.program !== undefined || gaveUp;
     const wasAsked = this.#whenEnded.length > 0 && mayFail;
     const explained = wasAsked || this.#diskExplains(error);
-    this.end('exited with 1');
+    const { exitCode = 1 } = error as { readonly exitCode?: number };
+    this.end(`exited with ${exitCode}`);
     if (!explained) {
-      const restart = this.#supervise(error);
+      const restart = this.#supervise(exitCode);
       const output = lastLines(this.log);
-      this.#crashed({ node: this.name, cause: 'itself', exitCode: 1, output, ...(restart !== null && { restart }) });
+      this.#crashed({ node: this.name, cause: 'itself', exitCode, output, ...(restart !== null && { restart }) });
     } else if (!wasAsked && this.impairments.size === 0 && this.flips.size === 0) {
       this.start().catch(() => undefined);
     }
   }
 
   /** Schedules a restart if a supervisor would make one. Returns the number of consecutive restarts, or null if the node stays down. */
-  #supervise(error: Error): number | null {
+  #supervise(exitCode: number): number | null {
     const { supervisorClock: clock } = this.#program;
-    if (clock === undefined || (error as { readonly exitCode?: unknown }).exitCode === 0) return null;
+    if (clock === undefined || exitCode === 0) return null;
     const restart = this.#supervisor.nextRestart(this.name, clock.nowNs() / 1e6);
     if (restart === null) return null;
     const revival: Promise<void> = sleep(clock, restartDelayMs).then(() =>
