@@ -36,15 +36,17 @@ export function healthyWindows(history: readonly Operation[], shortestNs: number
   });
 }
 
-/** Extends a fault that killed a majority until each of its nodes has served a client again, but by no more than `startNs`. */
+/**
+ * Extends a fault that killed a majority, or a dependency, until any node has served a client again, but by no more than `startNs`. The killed nodes
+ * themselves may never serve one, because clients do not talk to dependencies.
+ */
 function withStartup(fault: FaultRecord, history: readonly Operation[], startNs: number): FaultRecord {
-  const { nemesis, leavesQuorum, endTime, hit = [] } = fault;
+  const { nemesis, leavesQuorum, endTime } = fault;
   if (startNs === 0 || leavesQuorum || endTime === undefined || !['kill', 'power'].includes(nemesis)) return fault;
-  const servedNs = hit.map((killed) => {
-    const served = history.find(({ type, node, time = 0 }) => type === 'ok' && node === killed && time > endTime);
-    return served?.time ?? Number.POSITIVE_INFINITY;
-  });
-  return { ...fault, endTime: Math.min(endTime + startNs, Math.max(endTime, ...servedNs)) };
+  const served = history.find(
+    ({ type, process, time = 0 }) => type === 'ok' && process !== 'nemesis' && time > endTime,
+  );
+  return { ...fault, endTime: Math.min(endTime + startNs, served?.time ?? Number.POSITIVE_INFINITY) };
 }
 
 /**

@@ -88,15 +88,18 @@ function logsOf(history: readonly Operation[]): Readonly<Record<string, () => Ch
 function checkFaultsHappened(options: RunOptions, history: readonly Operation[]): CheckerResult {
   const count = faultsOf(history).length;
   const asked = options.script === null ? faultsAsked(options.nemeses) : null;
-  const missed = history.filter(
-    ({ process, value }) => process === 'nemesis' && recordOf(recordOf(value)['observed'])['stoppedAt'] === null,
-  ).length;
+  const points = history
+    .map(({ process, value }) =>
+      process === 'nemesis' ? recordOf(recordOf(value)['observed'])['stoppedAt'] : undefined,
+    )
+    .filter((stoppedAt) => stoppedAt !== undefined);
+  const missed = points.filter((stoppedAt) => stoppedAt === null).length;
   if (asked !== null && count < asked) {
     const reason = `only ${count} of ${counted(asked, 'fault')} came, because time ran out or the nodes took no writes`;
     return { valid: 'unknown', reason, anomalies: [] };
   }
-  if (asked !== null && missed > 0) {
-    const reason = `${missed} of ${counted(asked, 'crash point')} did not come in time, because the node made too few calls to its disk`;
+  if (options.script === null && missed > 0) {
+    const reason = `${missed} of ${counted(points.length, 'crash point')} did not come in time, because the node made too few calls to its disk`;
     return { valid: 'unknown', reason, anomalies: [] };
   }
   if (count > 0)

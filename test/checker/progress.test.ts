@@ -51,9 +51,9 @@ describe('no-progress', () => {
       checkProgress(deniedFrom(script, 3, 12).success().history, 3000, undefined, startMs).valid;
     expect([verdict(healed('kill-1'), 20_000), verdict(healed('kill-1'), 2000)]).toEqual([true, false]);
     expect(verdict(healed('pause-1'), 20_000)).toBe(false);
+    // The killed nodes may be dependencies, which serve no client themselves.
     const served = healed('kill-1').at(2);
-    for (const node of all.reach.hit)
-      served.record({ process: served.begin('read', node), type: 'ok', f: 'read', node });
+    served.record({ process: served.begin('read', 'api'), type: 'ok', f: 'read', node: 'api' });
     expect(verdict(served, 20_000)).toBe(false);
   });
 

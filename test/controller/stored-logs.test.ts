@@ -12,4 +12,6 @@ it('does not blame a node for giving up on a disk that a fault has broken', () =
   const logs = ['n1', 'n2'].map((node) => ({ node, source: 'stderr.log', lines }));
   const { failing } = searchNodeLogs(logs, {}, tally.damagedNodes);
   expect(failing.map(({ node, kind }) => `${node} ${kind}`)).toEqual(['n1 data-race', 'n2 crash', 'n2 data-race']);
+  const segfault = { node: 'n1', source: 'stderr.log', lines: ['was terminated by signal 11: Segmentation fault'] };
+  expect(searchNodeLogs([segfault], {}, tally.damagedNodes).failing).toHaveLength(1);
 });
