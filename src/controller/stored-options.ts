@@ -1,6 +1,7 @@
 import { UsageError } from '../base/errors.ts';
 import { nodeNames } from '../base/node-names.ts';
 import { areLimits, mostPaddingBytes } from '../node/options.ts';
+import type { SystemDefinition } from '../system/definition.ts';
 import { assertSound, highestRate, mostNodes, type RunOptions } from './options.ts';
 import { ownSystem } from './own-system.ts';
 
@@ -31,4 +32,12 @@ export function requireRunOptions(stored: RunOptions, path: string): RunOptions 
   throw new UsageError('bad-run', `${path} has no valid ${wrong.join(', ')}`, {
     remedy: 'The file was damaged, or made by another version of raft-chaos: make the run again by its command.',
   });
+}
+
+/** Fills in the defaults of options that the system's module has gained since the run was stored. */
+export function withNewOptions(stored: RunOptions, system: SystemDefinition | undefined): RunOptions {
+  const { foreign } = stored;
+  if (foreign === null) return stored;
+  const defaults = Object.entries(system?.options ?? {}).map(([name, option]) => [name, option.default]);
+  return { ...stored, foreign: { ...foreign, options: { ...Object.fromEntries(defaults), ...foreign.options } } };
 }

@@ -3,7 +3,7 @@ import type { UsageError } from '../../src/base/errors.ts';
 import { judgeRun } from '../../src/controller/judge-run.ts';
 import { completeOptions, type GivenOptions } from '../../src/controller/options.ts';
 import { commandOf } from '../../src/controller/run-command.ts';
-import { requireRunOptions } from '../../src/controller/stored-options.ts';
+import { requireRunOptions, withNewOptions } from '../../src/controller/stored-options.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
 
@@ -32,6 +32,12 @@ it('takes nodes, faults and promise from the definition of the system', () => {
   // Long enough for a node to start, and shorter than a fault.
   expect(options).toMatchObject({ recoveryTimeoutMs: 60_000, opTimeoutMs: 2000 });
   expect(requireRunOptions(JSON.parse(JSON.stringify(options)), 'test.json')).toEqual(options);
+});
+
+it('replays with the default of an option that the module has gained since', () => {
+  const stored = completeOptions({ ...given, systemOptions: { isolation: 'serializable' } }, 1);
+  const newer = { ...database, options: { ...database.options, version: { summary: 'of the server', default: '2' } } };
+  expect(withNewOptions(stored, newer).foreign?.options).toEqual({ isolation: 'serializable', version: '2' });
 });
 
 it('prints a command with the module and its options', () => {

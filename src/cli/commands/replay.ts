@@ -13,6 +13,7 @@ import {
   type SimulatedOriginal,
 } from '../../controller/replay.ts';
 import { replayCommandOf, type TestRecord } from '../../controller/run-folder.ts';
+import { withNewOptions } from '../../controller/stored-options.ts';
 import type { StoredRun } from '../../controller/stored-run.ts';
 import { isOfAnotherProgram, versions } from '../../controller/versions.ts';
 import { workloadOf } from '../../workload/workloads.ts';
@@ -59,9 +60,9 @@ async function replayCommand(path: string, given: ReplayArguments): Promise<numb
   await askedWorkload(given.workload);
   const simulated = readSimulated(folder);
   const { test, request, outcome } = simulated === null ? replayInDocker(folder) : exactReplay(folder, simulated);
-  const { options } = test;
-  workloadOf(options);
-  const system = (await systemOfRun(options, given.system))?.definition;
+  workloadOf(test.options);
+  const system = (await systemOfRun(test.options, given.system))?.definition;
+  const options = withNewOptions(test.options, system);
   const damage = simulated?.damage ?? null;
   const withoutHistory = damage === null ? [] : [`${damage.message}. So the run is made again from test.json alone`];
   for (const line of [...doubts(test), ...withoutHistory]) terminal.say(`warning: ${line}`);
