@@ -4,7 +4,6 @@ import { systemAnswer } from '../cluster/status.ts';
 import type { ClusterPlan, SystemOption } from '../system/definition.ts';
 import { TestedNode } from '../system/tested-node.ts';
 import type { Evidence, Fault, NemesisKind } from './nemesis.ts';
-import { scheduleOptions } from './schedule.ts';
 import { leavesQuorum, NodeTargets, nodesOf, targetOption } from './targets.ts';
 
 /**
@@ -44,14 +43,8 @@ export interface OwnFault {
 const observeTimeoutMs = 1000;
 const orderTimeoutMs = 10_000;
 
-/** Defines a nemesis for `raft-chaos run --nemesis FILE`. Throws a UsageError if a required part is missing, or an option has a standard name. */
+/** Defines a nemesis for `raft-chaos run --nemesis FILE`. Throws a UsageError if a required part is missing. */
 export function defineNemesis<Seen>(definition: NemesisDefinition<Seen>): NemesisDefinition<Seen> {
-  const taken = Object.keys(definition?.options ?? {}).find((name) => name in { ...targetOption, ...scheduleOptions });
-  if (taken !== undefined) {
-    throw new UsageError('bad-nemesis', `defineNemesis: every nemesis has the option ${taken} already`, {
-      remedy: 'Give your option another name.',
-    });
-  }
   const lacks = (['inject', 'observe', 'hasEffect'] as const).filter(
     (name) => typeof definition?.[name] !== 'function',
   );

@@ -35,8 +35,8 @@ export const nemesisKinds: readonly NemesisKind[] = [
 const ownKinds = new Map<string, NemesisKind>();
 
 /**
- * Registers a user-defined nemesis, so that its `module` path can be used as a nemesis name. Throws a UsageError if the nemesis's name is already
- * taken.
+ * Registers a user-defined nemesis, so that its `module` path can be used as a nemesis name. Throws a UsageError if the name of the nemesis or of one
+ * of its options is already taken.
  */
 export function addNemesis<Seen>(module: string, definition: NemesisDefinition<Seen>): void {
   const kind = nemesisKindOf(definition);
@@ -44,6 +44,12 @@ export function addNemesis<Seen>(module: string, definition: NemesisDefinition<S
   if ([...nemesisKinds.map(({ name }) => name), ...others].includes(kind.name)) {
     throw new UsageError('bad-nemesis', `${module}: there is another nemesis ${kind.name}`, {
       remedy: 'Give it another name.',
+    });
+  }
+  const taken = Object.keys(definition.options ?? {}).find((option) => Object.hasOwn(scheduleOptions, option));
+  if (taken !== undefined) {
+    throw new UsageError('bad-nemesis', `${module}: every nemesis has the option ${taken} already`, {
+      remedy: 'Give your option another name.',
     });
   }
   ownKinds.set(module, kind);

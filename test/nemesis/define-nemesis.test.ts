@@ -63,6 +63,6 @@ it('refuses a definition without functions, and a name that is already used', ()
   expect(() => defineNemesis({ name: 'x' } as NemesisDefinition)).toThrow('without inject, observe, hasEffect');
   expect(() => defineNemesis({ ...restarts, name: 'a b' })).toThrow('"a b"');
   const options = { times: { summary: 'how often', default: '2' } };
-  expect(() => defineNemesis({ ...restarts, options })).toThrow('has the option times already');
+  expect(() => addNemesis('./its.ts', { ...restarts, options })).toThrow('has the option times already');
   expect(() => addNemesis('./another.ts', { ...restarts, name: 'kill' })).toThrow('another nemesis kill');
 });
