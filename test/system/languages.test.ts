@@ -41,7 +41,7 @@ describe.runIf(canRun)('clients of etcd in TypeScript, Python and Go', () => {
     const systems = [inTypeScript, inPython, inGo] as unknown as [SystemDefinition, ...SystemDefinition[]];
     const cluster = new DockerCluster(
       { runId: newRunId(), nodes: ['n1', 'n2', 'n3'], seed: 1 },
-      { say, system: systems[0], systemOptions: { reads: 'serializable' } },
+      { say, system: systems[0], systemOptions: { version: 'debian', reads: 'serializable' } },
     );
     onTestFinished(() => cluster.stop());
     await cluster.start();
