@@ -113,12 +113,12 @@ describe('raft-chaos run without an engine', () => {
 describe('raft-chaos run --backend sim --seeds', () => {
   it.runIf(isLong)('draws other runs for other seeds, all valid, and keeps none of them', async () => {
     await withDirectory(async (runs) => {
-      const words = ['run', '--backend', 'sim', '--seeds', '4', '--seed', '540', '--time-limit', '2', ...light];
+      const words = ['run', '--backend', 'sim', '--seeds', '4', '--seed', '549', '--time-limit', '2', ...light];
       const { status, stdout, stderr } = await runHere([...words, '--runs-dir', runs]);
       expect(stdout, stderr).toMatch(/4 of 4 runs: 4 valid, 0 invalid, 0 unknown; \d+ s simulated/);
       expect(stdout).toContain('1 were made twice and were the same');
       expect(status).toBe(0);
-      expect(stderr).toContain('seeds from 540');
+      expect(stderr).toContain('seeds from 549');
       expect(readdirSync(runs)).toEqual([]);
     });
   });
