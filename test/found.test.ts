@@ -51,8 +51,8 @@ describe('npm run found', () => {
     expect(page()).toContain('unknown**');
   });
 
-  it('does not credit a default run whose control fails in the same way', () => {
-    withChanged('defaultControl', { valid: false, kinds: 'node-crash' });
+  it('does not credit a default run whose control is not valid', () => {
+    withChanged('defaultControl', { valid: 'unknown' });
     expect(page()).toContain('| no |');
   });
 

@@ -49,8 +49,8 @@ export function isFind(row, { valid, kinds }) {
   return valid === false && kinds.split(' ').some((kind) => row.kinds.includes(kind));
 }
 
-/** Returns the first default run that shows the row's anomaly while the control with the same seed does not. Otherwise the cause may be another one. */
+/** Returns the first default run that shows the row's anomaly while the control with the same seed is valid. Otherwise the cause may be another one. */
 export function findingDefault(row, measured) {
-  const isCleared = (seed) => measured.defaultControl.some((run) => run.seed === seed && !isFind(row, run));
+  const isCleared = (seed) => measured.defaultControl.some((run) => run.seed === seed && run.valid === true);
   return measured.default.find((run) => isFind(row, run) && isCleared(run.seed));
 }

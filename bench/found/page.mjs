@@ -1,4 +1,4 @@
-import { commandOf, defaultSeeds, findingDefault, isFind, optionWords, seedOf } from './commands.mjs';
+import { commandOf, defaultSeeds, findingDefault, isFind, optionWords } from './commands.mjs';
 
 /** Returns the text of docs/found.md. Each row comes with its measured runs. Rows whose bug was never run are left out. */
 export function pageOf(all) {
@@ -7,14 +7,16 @@ export function pageOf(all) {
   const runs = rows.flatMap((row) => [...row.bug, ...row.control]);
   const systems = new Set(found.map(({ system }) => system.split(' ')[0]));
   const byDefault = rows.filter((row) => findingDefault(row, row) !== undefined);
+  const tried = rows.filter((row) => row.default.length > 0);
+  const simulated = byDefault.filter(({ simulations }) => simulations !== undefined);
   return `# Real bugs, found again
 
-${found.length} anomalies of ${systems.size} unmodified systems, each found by one command. Five default runs find ${byDefault.length} of them. Not all are bugs: some are documented, and
-surprise people all the same. [The tutorial](tutorial.md) follows one to its cause. \`npm run found\` writes this page from [its runs](../bench/found/results).
+${found.length} anomalies of ${systems.size} unmodified systems, each found by one command. Default runs were tried on ${tried.length} and find ${byDefault.length}, of which ${simulated.length} are simulated.
+Not all are bugs: many are documented, and surprise people all the same. [The tutorial](tutorial.md) follows one to its cause. \`npm run found\` writes this page from [its runs](../bench/found/results).
 
 - **found**: the runs that showed this anomaly, and their median time until the verdict, without the start of containers. Measured ${range(runs.map(({ day }) => day))}, at a load of ${range(runs.map(({ loadPerCore }) => loadPerCore))} for each core.
 - **control**: the same command with a corrected version or a safe setting. A few valid runs do not prove it correct.
-- **default runs**: one of \`--seed 1 --seeds 5\`, with only the system, its options and the workload given, that shows the anomaly while its control does not.
+- **default runs**: one of \`--seed 1 --seeds 5\`, with only the system, its options and the workload given, that shows the anomaly while its control is valid.
 
 | system | anomaly, with its picture | report | found | control | default runs |
 | --- | --- | --- | --- | --- | --- |
@@ -26,8 +28,13 @@ In a clone, after \`npm run build && npm run redis\`. An example needs its packa
 
 | row | command | the control has |
 | --- | --- | --- |
-${rows.map((row) => `| ${row.name} | \`${commandOf(row, 'bug')} --seed ${seedOf(row, 0)}\` | \`${optionWords(row.correction).join(' ')}\` |`).join('\n')}
+${rows.map((row) => `| ${row.name} | \`${commandOf(row, 'bug')} --seed ${shownSeed(row)}\` | \`${optionWords(row.correction).join(' ')}\` |`).join('\n')}
 `;
+}
+
+/** The seed of the first run that showed the anomaly, or of the first run if none did. */
+function shownSeed(row) {
+  return (row.bug.find((run) => isFind(row, run)) ?? row.bug[0]).seed;
 }
 
 function lineOf(row) {
