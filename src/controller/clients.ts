@@ -249,7 +249,7 @@ export class Clients {
     const client = this.#clientOf(worker, node);
     client.invoke(invocation, (completion) => {
       this.#ports.workload.completed?.(invocation, completion, worker.number);
-      this.#avoided.ended(node, startNs, client.isShutOut !== true && isAnswered(completion));
+      this.#avoided.ended(node, startNs, client.failedToConnect !== true && isAnswered(completion));
       const key = invocation.key === undefined ? {} : { key: invocation.key };
       const value = completion.value === undefined ? { value: invocation.value } : {};
       this.#ports.record({ process, f: invocation.f, ...key, ...value, ...completion, node });

@@ -33,7 +33,7 @@ export function judgeRun(options: RunOptions, history: readonly Operation[], lim
     // Check for crashes first, because a crash may explain a lack of progress or a failed recovery.
     crashes: checkCrashes,
     progress: (operations: readonly Operation[]) => {
-      // Simulated nodes start at once. A real process takes seconds on a busy machine, so it may take as long as it may to recover.
+      // Simulated nodes start at once. A real process needs seconds on a busy machine, so its start gets the recovery timeout.
       const startMs = options.backend === 'docker' ? options.recoveryTimeoutMs : 0;
       const progress = checkProgress(operations, patienceMsOf(options), machine, startMs);
       // A normal run must also complete enough operations to be meaningful. A scripted run is exempt, because a script is short by design.

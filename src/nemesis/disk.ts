@@ -160,7 +160,7 @@ const damageWords = /cannot start|corrupted|(checksum|crc) (mismatch|error)|inco
 const endedByItself = /^exited with (?!0|137)/;
 
 /** Shortens a node's last output to 200 characters: its beginning, unless damage is mentioned later. */
-function onDamage(words: string): string {
+function excerptOf(words: string): string {
   const found = damageWords.exec(words);
   return words.slice(0, Math.max(200, found === null ? 0 : found.index + found[0].length)).slice(-200);
 }
@@ -191,7 +191,7 @@ function flipped(nodes: readonly string[], flips: readonly Flip[], cluster: Clus
       const seen = await Promise.all(
         nodes.map(async (node) => ({
           ...(await cluster.observe(node)),
-          words: onDamage(await cluster.lastWords(node, damageWords)),
+          words: excerptOf(await cluster.lastWords(node, damageWords)),
         })),
       );
       for (const place of nodes.keys()) await disks.mend(`${name} ${place}`);

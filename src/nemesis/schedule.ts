@@ -8,7 +8,7 @@ export const scheduleOptions: Readonly<Record<string, string>> = {
   every:
     'time from the start of one fault to the start of the next (10, or the time limit if that is shorter); election: each fault lasts until another node leads, and the next follows at once; write: each begins when all nodes have acknowledged a write again; candidacy, snapshot, catch-up, start, change: each begins when a node takes such a step, and hits that node first',
   for: 'how long each fault lasts (half of every, or 5 with at); the longest with every=election (1)',
-  times: 'how many faults; the run ends early if each nemesis has had its number',
+  times: 'number of faults; if every nemesis has this option, the run ends after the last fault',
   at: 'instead of every: a single fault, this long after the start of the run',
 };
 

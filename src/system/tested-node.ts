@@ -100,7 +100,7 @@ export interface Client {
   /** Performs an operation. Calls `done` once with the outcome, but never before `invoke` has returned. */
   invoke(invocation: Invocation, done: (completion: Completion) => void): void;
   /** Whether the latest attempt to connect to the node has failed. */
-  readonly isShutOut?: boolean;
+  readonly failedToConnect?: boolean;
   close(): void;
 }
 

@@ -36,14 +36,14 @@ export function typedClient(
 ): Client {
   let opened: Promise<ClosableClient> | null = null;
   let waits = 0;
-  let isShutOut = false;
+  let failedToConnect = false;
   const opening = async (): Promise<ClosableClient> => {
     opened ??= Promise.resolve().then(open);
-    isShutOut = false;
+    failedToConnect = false;
     try {
       return await opened;
     } catch (error) {
-      isShutOut = true;
+      failedToConnect = true;
       opened = null;
       throw error;
     }
@@ -95,8 +95,8 @@ export function typedClient(
           (thrown: unknown) => settle({ type: 'fail', error: errorOf(thrown) }),
         );
     },
-    get isShutOut() {
-      return isShutOut;
+    get failedToConnect() {
+      return failedToConnect;
     },
     close,
   };

@@ -147,7 +147,7 @@ export class GuestAgent implements AgentLink {
   readonly #life: NodeLife;
   #agent: Promise<AgentLink> = Promise.reject(new ChaosError('agent-lost', 'no agent has been started yet'));
   #agentsMade = 0;
-  /** How often the container had been started when its current agent was. */
+  /** The container's start count when its current agent started. */
   #startsAtAgent = 0;
   readonly #inOrder = serialQueue();
   #isClosed = false;

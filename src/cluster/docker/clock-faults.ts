@@ -19,7 +19,7 @@ export class AgentClockFaults implements ClockFaults {
   readonly #shifts = new Map<string, ClockShifts>();
   /** The changes that could not be made, because the node's container was stopped and had no agent. */
   readonly #postponed = new Map<string, ClockChange>();
-  /** How often each node had been started when its clocks were last changed. */
+  /** Each node's start count when its clocks were last changed. */
   readonly #starts = new Map<string, number>();
 
   constructor(podOf: (node: string) => Pod) {

@@ -17,7 +17,7 @@ const launcherName = '.raft-chaos-launch';
 
 /** Says why the disks of these containers cannot be hurt. A keeper has one PID namespace, and docker-compose cannot give one to each replica. */
 export function whyNoDisks(replicas: readonly ServiceContainer[]): string {
-  return `${enumeration(replicas.map(({ name }) => name))} cannot take the launcher, being replicas`;
+  return `${enumeration(replicas.map(({ name }) => name))} cannot run under the launcher, because they are replicas`;
 }
 
 /**

@@ -203,7 +203,7 @@ const wallClockLease: ClockBug = {
       const next = step(state, event);
       const { role, commitIndex } = next.state;
       if (role.name !== 'leader' || commitIndex < role.termStart) return next;
-      // A leader that hands its office over gives up its lease.
+      // A leader gives up its lease when it transfers leadership.
       if (role.leaseUntilMs === null) untilWallMs = 0;
       else untilWallMs = Math.max(untilWallMs, clock.wallMs() + role.leaseUntilMs - nowMs(clock));
       return next;

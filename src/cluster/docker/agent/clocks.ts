@@ -110,7 +110,7 @@ export function nodeClocks(processes: NodeProcesses, launcher: LauncherHelper): 
 
   return {
     check: () => {
-      // The agent's own clock functions are overwritten with what they are, at a place that nothing runs.
+      // Test write access on the agent's own vDSO, by rewriting unused bytes with the same values.
       const { freeAt, code } = vdso();
       const own = present(mappingOf(process.pid), 'the vDSO has been read');
       poke(own, freeAt, peek(own, freeAt, code.length));

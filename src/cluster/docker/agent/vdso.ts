@@ -123,7 +123,7 @@ export function mappingOf(pid: number): Mapping | null {
   }
 }
 
-/** Returns what gives a process these shifts, in the order in which it must be written: the code before the jumps to it. */
+/** Returns the patch that gives a process these clock shifts, in write order: first the code, then the jumps to it. */
 export function patchOf({ code, freeAt, jumps }: Vdso, shifts: ClockShifts): readonly PatchPart[] {
   return [{ at: freeAt, bytes: Buffer.concat([encoded(shifts), code.subarray(shiftsLength)]) }, ...jumps];
 }
