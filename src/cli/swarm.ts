@@ -30,7 +30,6 @@ export interface SwarmArguments {
  */
 const mostKept = 10;
 const mostAlike = 3;
-const sayEveryMs = 10_000;
 
 /**
  * Simulates many runs and tallies their results. The runs are not stored as they execute. Afterwards, some of those without a valid verdict are
@@ -44,17 +43,10 @@ export async function runSwarm(terminal: Terminal, wanted: SwarmArguments): Prom
 
 async function runAll(terminal: Terminal, wanted: SwarmArguments, interrupt: Interrupt): Promise<number> {
   const tally = new SwarmTally(wanted.count, wanted.given.system?.definition ?? ownSystem);
-  let saidMs = Date.now();
   const ended = (run: SwarmRun): void => {
     tally.add(run);
     if (isFailure(run) && !wanted.json) printRun(terminal, run);
     terminal.status(tally.line());
-    // If the output goes to a log rather than a terminal, there is no live status line. Print the progress periodically instead, to show that the
-    // swarm is still running.
-    if (Date.now() - saidMs > sayEveryMs && process.stderr.isTTY !== true) {
-      saidMs = Date.now();
-      terminal.say(tally.line());
-    }
   };
   terminal.say(`swarm of ${wanted.count} runs, seeds from ${wanted.firstSeed}`);
   await swarm({ ...wanted, interrupt, ended, verified: () => tally.verified() });
