@@ -6,7 +6,8 @@
  *
  * The cause: a worker that is cut off from Redis cannot renew the lock of its job, and does not stop. So another worker gets the job, and both finish.
  *
- * A killed worker causes this only rarely: the kill must come in the milliseconds between the mail and the end of its job.
+ * A killed worker does not cause this (`--nemesis kill`): its jobs are started again, but each runs to its end once. A job that waited for anything
+ * after its mail could be killed in between, and would send the mail again.
  *
  * With `--option stalled=fail`, a job that has lost its lock is not started again, and no mail is sent twice.
  */

@@ -10,7 +10,8 @@ const events = new QueueEvents('mails', { connection });
 /** Writes a mail, which takes a second, and sends it. The list in Redis stands for the mailbox of the receiver. */
 async function sendMail({ name }) {
   await new Promise((written) => setTimeout(written, 1000));
-  await redis.rpush('mailbox', name);
+  // The job does not wait for the receiver, so each mail in the mailbox stands for a job that has run to its end.
+  redis.rpush('mailbox', name).catch((error) => console.error(error.message));
 }
 
 const worker = new Worker('mails', sendMail, {
