@@ -1,3 +1,4 @@
+import { IncomingMessage, OutgoingMessage } from 'node:http';
 import { Socket } from 'node:net';
 import type { Clock } from '../base/clock.ts';
 import type { EventLoop } from '../base/event-loop.ts';
@@ -81,6 +82,7 @@ export function takeOver(): void {
   takeOverErrors();
   takeOverGlobals();
   takeOverBlobs();
+  if (Number.parseInt(process.versions.node, 10) <= 22) speedUpHttpMessages();
 }
 
 /** Routes uncaught errors and warnings to the simulated process that caused them. Node emits them as events on the real process. */
@@ -191,6 +193,25 @@ function takeOverBlobs(): void {
     };
     return new ReadableStream({ type: 'bytes', pull });
   });
+}
+
+/**
+ * Express changes the prototype of each request and response. Up to Node 22, V8 then makes a new hidden class for every property that is added to
+ * them, so its inline caches miss in all of Node's HTTP code. Deleting a property other than the last one turns an object into a hash table, and
+ * hash tables share their hidden class. The object keeps its properties and their order. Runs of an Express service take a sixth less time this way.
+ * On Node 24 they would take a sixth more.
+ */
+function speedUpHttpMessages(): void {
+  const { setPrototypeOf } = Object;
+  const spareKeys = [Symbol(), Symbol()];
+  Object.setPrototypeOf = (object: unknown, prototype: object | null): unknown => {
+    setPrototypeOf(object, prototype);
+    if (current !== null && (object instanceof IncomingMessage || object instanceof OutgoingMessage)) {
+      for (const key of spareKeys) Reflect.set(object, key, null);
+      for (const key of spareKeys) Reflect.deleteProperty(object, key);
+    }
+    return object;
+  };
 }
 
 /**

@@ -44,6 +44,8 @@ interface ModuleFacts {
   /** The resolved paths of its imports, keyed by specifier. */
   readonly imported: Map<string, string>;
   readonly folder: string;
+  /** The folders in which it looks for packages. */
+  readonly paths: readonly string[];
   /** Whether the module is part of the program's own code, and not of a package. */
   readonly isOwn: boolean;
 }
@@ -55,7 +57,8 @@ function factsOf(file: string): ModuleFacts {
   return entryOf(facts, file, () => {
     const folder = dirname(file);
     const isOwn = !folder.split(sep).includes('node_modules') && !folder.startsWith(builtFolder);
-    return { realRequire: createRequire(file), imported: new Map(), folder, isOwn };
+    const realRequire = createRequire(file);
+    return { realRequire, imported: new Map(), folder, paths: realRequire.resolve.paths('') ?? [], isOwn };
   });
 }
 
@@ -179,14 +182,15 @@ export class ProgramModules {
   /** Runs a module. Returns a promise if the module is asynchronous. */
   #evaluate(file: string, mustBeSync: boolean, parent: ProgramModule | null): unknown {
     const require = this.requireFrom(file);
+    const { folder, paths } = factsOf(file);
     const module: ProgramModule = {
       exports: {},
       id: file,
       filename: file,
-      path: factsOf(file).folder,
+      path: folder,
       loaded: false,
       children: [],
-      paths: require.resolve.paths('') ?? [],
+      paths: [...paths],
       parent,
       require,
     };

@@ -106,6 +106,8 @@ function codeOfLoss(error: NodeJS.ErrnoException): string {
   return error.code?.startsWith('HPE_') ? 'bad-response' : 'connection-lost';
 }
 
+const strictUtf8 = new TextDecoder('utf-8', { fatal: true });
+
 function readBody(response: IncomingMessage, done: Callback<ApiResponse>): void {
   const chunks: Buffer[] = [];
   response.on('data', (chunk: Buffer) => chunks.push(chunk));
@@ -114,7 +116,7 @@ function readBody(response: IncomingMessage, done: Callback<ApiResponse>): void 
   });
   response.on('end', () => {
     try {
-      const text = new TextDecoder('utf-8', { fatal: true }).decode(Buffer.concat(chunks));
+      const text = strictUtf8.decode(Buffer.concat(chunks));
       const { statusCode: status = 0 } = response;
       // A response with status 204 (No Content) has no body.
       done(success({ status, body: status === 204 ? null : bodyOf(text, response.headers['content-type']) }));

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
+import { isMainThread } from 'node:worker_threads';
 import type { PGliteOptions } from '@electric-sql/pglite';
 import { present } from '../../base/assert.ts';
 import { UsageError } from '../../base/errors.ts';
@@ -33,9 +34,9 @@ const readyStatus = 99;
 
 /**
  * How many bytes of a WebAssembly function's code must have been executed before V8 optimizes the function. With V8's default, optimizing PostgreSQL
- * takes seconds of processor time, which is more than it saves in most simulations.
+ * takes seconds of processor time. A single run gains nothing from it. The worker threads of swarms make hundreds of runs, and gain a tenth.
  */
-const optimizeAfterBytes = 1_000_000_000;
+const optimizeAfterBytes = isMainThread ? 1_000_000_000 : 100_000_000;
 
 /** Settings that make PostgreSQL run as a single process. They override the user's settings. */
 const ownSettings = {

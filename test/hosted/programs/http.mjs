@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import http from 'node:http';
 import net from 'node:net';
+import { isDeepStrictEqual } from 'node:util';
 import { closed, listen, readAll, say, wait, watch } from './say.mjs';
 
 const requestEvents = 'socket information continue response upgrade connect timeout abort finish error close';
@@ -41,6 +42,21 @@ export async function keepsConnections() {
   await wait(1);
   say('agent', Object.values(agent.freeSockets).flat().length);
   agent.destroy();
+  await close(server);
+}
+
+/** Express does this to every request and response. */
+export async function changesPrototypes() {
+  const server = http.createServer((request, response) => {
+    for (const message of [request, response]) {
+      const keys = Reflect.ownKeys(message);
+      const prototype = Object.create(Object.getPrototypeOf(message), { app: { value: 'shop' } });
+      const isReturned = Object.setPrototypeOf(message, prototype) === message;
+      say('server', isReturned, message.app, isDeepStrictEqual(Reflect.ownKeys(message), keys));
+    }
+    request.pipe(response);
+  });
+  say('client', (await ask(await listen(server), { method: 'POST' }, 'tea')).text);
   await close(server);
 }
 
