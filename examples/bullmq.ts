@@ -6,8 +6,8 @@
  *
  * The cause: a worker that is cut off from Redis cannot renew the lock of its job, and does not stop. So another worker gets the job, and both finish.
  *
- * A killed worker does not cause this (`--nemesis kill`): its jobs are started again, but each runs to its end once. A job that waited for anything
- * after its mail could be killed in between, and would send the mail again.
+ * With `--nemesis kill`, jobs are started again, but each runs to its end once: a simulated kill cannot come between the end of a job and its report.
+ * A real kill can, and a job that awaits its mail can be killed meanwhile. So bullmq promises only that a job runs at least once.
  *
  * With `--option stalled=fail`, a job that has lost its lock is not started again, and no mail is sent twice.
  */

@@ -10,12 +10,12 @@ const events = new QueueEvents('mails', { connection });
 /** Writes a mail, which takes a second, and sends it. The list in Redis stands for the mailbox of the receiver. */
 async function sendMail({ name }) {
   await new Promise((written) => setTimeout(written, 1000));
-  // The job does not wait for the receiver, so each mail in the mailbox stands for a job that has run to its end.
+  // The mail marks the end of the job, so nothing is awaited after it. The worker reports the end on the same connection, so the mail arrives first.
   redis.rpush('mailbox', name).catch((error) => console.error(error.message));
 }
 
 const worker = new Worker('mails', sendMail, {
-  connection,
+  connection: redis,
   concurrency: 20,
   lockDuration: 3000,
   stalledInterval: 3000,
