@@ -199,13 +199,13 @@ function takeOverBlobs(): void {
  * Express changes the prototype of each request and response. Up to Node 22, V8 then makes a new hidden class for every property that is added to
  * them, so its inline caches miss in all of Node's HTTP code. Deleting a property other than the last one turns an object into a hash table, and
  * hash tables share their hidden class. The object keeps its properties and their order. Runs of an Express service take a sixth less time this way.
- * On Node 24 they would take a sixth more.
+ * On Node 24 they would take a sixth more, so it is not done there.
  */
 function speedUpHttpMessages(): void {
-  const { setPrototypeOf } = Object;
+  const real = Object.setPrototypeOf;
   const spareKeys = [Symbol(), Symbol()];
-  Object.setPrototypeOf = (object: unknown, prototype: object | null): unknown => {
-    setPrototypeOf(object, prototype);
+  Object.setPrototypeOf = function setPrototypeOf(object: unknown, prototype: object | null): unknown {
+    real(object, prototype);
     if (current !== null && (object instanceof IncomingMessage || object instanceof OutgoingMessage)) {
       for (const key of spareKeys) Reflect.set(object, key, null);
       for (const key of spareKeys) Reflect.deleteProperty(object, key);

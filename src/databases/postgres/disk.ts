@@ -13,6 +13,12 @@ const fileMode = 0o100600;
 /** The `open` flag that makes every write durable (`O_DSYNC`). */
 const syncsFlag = 0o10000;
 
+/**
+ * The folder of the database `template1`, which holds almost half of all files. No client can connect to it, so they never change. They are left out
+ * of listings, because PostgreSQL would open and sync each of them after every crash.
+ */
+const templateFolder = 'base/1';
+
 /** A change to a file's attributes. */
 interface Attributes {
   readonly size?: number;
@@ -72,7 +78,10 @@ export function mountFiles(FS: ModuleFiles, files: FileSystem, path: string, fai
     },
     unlink: (parent: ModuleNode, name: string) => call('remove', `${pathOf(parent)}/${name}`),
     rmdir: (parent: ModuleNode, name: string) => call('removeDirectory', `${pathOf(parent)}/${name}`),
-    readdir: (node: ModuleNode) => ['.', '..', ...call('list', pathOf(node)).map(({ name }) => name)],
+    readdir: (node: ModuleNode) => {
+      const entries = pathOf(node) === `${path}/${templateFolder}` ? [] : call('list', pathOf(node));
+      return ['.', '..', ...entries.map(({ name }) => name)];
+    },
   };
   const descriptorOf = ({ simulated = -1 }: ModuleStream): number => simulated;
   const streamCalls = {

@@ -34,7 +34,7 @@ const readyStatus = 99;
 
 /**
  * How many bytes of a WebAssembly function's code must have been executed before V8 optimizes the function. With V8's default, optimizing PostgreSQL
- * takes seconds of processor time. A single run gains nothing from it. The worker threads of swarms make hundreds of runs, and gain a tenth.
+ * takes seconds of processor time. A single run gains nothing from it. The threads that swarm or shrink make hundreds of runs, up to 10 % faster.
  */
 const optimizeAfterBytes = isMainThread ? 1_000_000_000 : 100_000_000;
 
@@ -333,18 +333,14 @@ class Place {
 /** The PGlite version whose internals this package relies on. */
 const knownVersion = /^0\.6\./;
 
-/** The installed PGlite version. Throws if PGlite is not installed. */
+/** The installed PGlite version. Throws a UsageError if PGlite is not installed or has an unknown version. */
 export function pgliteVersion(): string {
-  const entry = createRequire(import.meta.url).resolve('@electric-sql/pglite');
-  const manifest: unknown = JSON.parse(readFileSync(join(dirname(entry), '../package.json'), 'utf8'));
-  return (manifest as { readonly version: string }).version;
-}
-
-export async function importPglite(): Promise<typeof import('@electric-sql/pglite')> {
   let found = 'is not installed';
   try {
-    const version = pgliteVersion();
-    if (knownVersion.test(version)) return await import('@electric-sql/pglite');
+    const entry = createRequire(import.meta.url).resolve('@electric-sql/pglite');
+    const manifest: unknown = JSON.parse(readFileSync(join(dirname(entry), '../package.json'), 'utf8'));
+    const { version } = manifest as { readonly version: string };
+    if (knownVersion.test(version)) return version;
     found = `has version ${version}`;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'MODULE_NOT_FOUND') throw error;
@@ -352,4 +348,10 @@ export async function importPglite(): Promise<typeof import('@electric-sql/pglit
   throw new UsageError('no-pglite', `postgres() needs @electric-sql/pglite 0.6 in simulations, which ${found}`, {
     remedy: 'Install it: npm install --save-dev @electric-sql/pglite@0.6.3',
   });
+}
+
+/** Loads PGlite. Rejects as `pgliteVersion` throws. */
+export async function importPglite(): Promise<typeof import('@electric-sql/pglite')> {
+  pgliteVersion();
+  return import('@electric-sql/pglite');
 }

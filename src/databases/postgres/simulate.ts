@@ -18,9 +18,9 @@ export async function simulatePostgres(
 ): Promise<void> {
   const { clock, eventLoop, files } = machine;
   const random = machine.random.fork(`postgres on ${machine.node}, start ${machine.start}`);
-  const { engine, image } = await inRealTime(machine, async () => {
-    const taken = idle.pop() ?? (await PostgresEngine.load());
-    return { engine: taken, image: await firstFiles(content, taken) };
+  const [engine, image] = await inRealTime(machine, () => {
+    const taken = Promise.resolve(idle.pop() ?? PostgresEngine.load());
+    return Promise.all([taken, firstFiles(content, taken)]);
   });
   eventLoop.onEnd(() => {
     if (engine.isReusable) idle.push(engine);
