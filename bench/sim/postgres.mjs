@@ -6,7 +6,8 @@
  *   node bench/sim/postgres.mjs swarm [REQUESTS_PER_SECOND] [RUNS] [NEMESIS]   a swarm on all cores; the goal is 300 runs a minute on two
  *
  * Both print processor time beside real time, because it says more on a busy machine. The default is 10 requests a second, with drawn faults.
- * The trial from which the goal comes had 120 queries a run and no faults, as `swarm 6 200 none` has, but neither HTTP nor Express.
+ * The trial from which the goal comes had 120 queries a run and no faults, as `swarm 6 500 none` has, but neither HTTP nor Express.
+ * Drawn faults stay below that goal, because each kill loads Express or recovers PostgreSQL again.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
