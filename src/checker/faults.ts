@@ -26,11 +26,13 @@ export function faultsOf(history: readonly Operation[]): FaultRecord[] {
   return [...starts].map(([name, start]) => faultOf(start, stops.get(name) ?? null));
 }
 
-/** Describes whether a fault took effect, or reports that the run ended too early to tell. */
-export function effectInWords({ effective, injectedTime, endTime }: FaultRecord): string {
+/**
+ * Describes whether a fault took effect, or reports that the run ended too early to tell. Some effects are counted only when the fault is healed, and
+ * a shrunk run often ends before that.
+ */
+export function effectInWords({ effective, endTime }: FaultRecord): string {
   if (effective) return 'effective';
-  const isCutOff = injectedTime === undefined && endTime === undefined;
-  return isCutOff ? 'the run ended before its effect could be seen' : 'no effect seen';
+  return endTime === undefined ? 'the run ended before its effect could be measured' : 'no effect seen';
 }
 
 function faultOf(start: Pair, lastStop: Pair | null): FaultRecord {

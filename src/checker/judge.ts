@@ -216,7 +216,9 @@ function judgeGuards(overview: Overview, faults: readonly FaultRecord[]): Checke
     return result('unknown', 'no operation succeeded that takes more than one node before the faults were undone');
   }
   if (withoutEffect.length > 0 && effective.length === 0) {
-    return result('unknown', `no fault took effect: ${enumeration(withoutEffect)}`);
+    const isCutOff = faults.some(({ endTime }) => endTime === undefined);
+    const what = isCutOff ? 'the run ended before any fault was seen to take effect' : 'no fault took effect';
+    return result('unknown', `${what}: ${enumeration(withoutEffect)}`);
   }
   const idle = withoutEffect.length === 0 ? '' : `; without effect: ${enumeration(withoutEffect)}`;
   return result(true, `${succeeded} of ${attempted} operations succeeded${idle}`);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { faultsOf } from '../../src/checker/faults.ts';
+import { effectInWords, faultsOf } from '../../src/checker/faults.ts';
 import { checkGuards } from '../../src/checker/judge.ts';
 import { NemesisScript } from './nemesis-script.ts';
 
@@ -64,6 +64,16 @@ describe('unknown', () => {
     expect(guardsOf(script)).toMatchObject({
       valid: 'unknown',
       reason: 'no fault took effect: partition (of partition-1)',
+    });
+  });
+
+  test('a fault is not said to be without effect if the run ended before it was healed', () => {
+    const script = new NemesisScript();
+    script.start('network-1', { effective: false }).success();
+    expect(faultsOf(script.history).map(effectInWords)).toEqual(['the run ended before its effect could be measured']);
+    expect(guardsOf(script)).toMatchObject({
+      valid: 'unknown',
+      reason: 'the run ended before any fault was seen to take effect: network (of network-1)',
     });
   });
 
