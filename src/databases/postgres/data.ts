@@ -21,8 +21,8 @@ const unusedDatabase = [
   `checkpoint`,
 ];
 
-/** The number of bytes to decompress at once. All files fit in it, which is three times as fast as Node's default of 16 KiB. */
-const chunkSize = 32 << 20;
+/** The number of bytes to decompress at once. One chunk for all files is three times as fast as Node's default chunks of 16 KiB. */
+const chunkBytes = 32 << 20;
 
 const prepared = new Map<string, Promise<DiskImage>>();
 
@@ -85,7 +85,8 @@ function worldInAdvance(): EngineWorld {
 async function emptyServer(engine: Promise<PostgresEngine>): Promise<DataFiles> {
   const kept = join(import.meta.dirname, `empty-server-${pgliteVersion()}.br`);
   const bytes = await readFile(kept).catch(() => null);
-  if (bytes !== null) return deserialize(await promisify(brotliDecompress)(bytes, { chunkSize })) as DataFiles;
+  if (bytes !== null)
+    return deserialize(await promisify(brotliDecompress)(bytes, { chunkSize: chunkBytes })) as DataFiles;
   const loaded = await engine;
   const made = changed(await initialized(), [sessionFunctions, ...unusedDatabase], loaded);
   const params = { [constants.BROTLI_PARAM_QUALITY]: 5, [constants.BROTLI_PARAM_LGWIN]: 24 };

@@ -34,7 +34,8 @@ const readyStatus = 99;
 
 /**
  * How many bytes of a WebAssembly function's code must have been executed before V8 optimizes the function. With V8's default, optimizing PostgreSQL
- * takes seconds of processor time. A single run gains nothing from it. The threads that swarm or shrink make hundreds of runs, up to 10 % faster.
+ * takes seconds of processor time, which a single run never wins back. Worker threads optimize sooner, because swarms and shrinking make hundreds of
+ * runs there. That saves up to 10 %.
  */
 const optimizeAfterBytes = isMainThread ? 1_000_000_000 : 100_000_000;
 
@@ -350,7 +351,7 @@ export function pgliteVersion(): string {
   });
 }
 
-/** Loads PGlite. Rejects as `pgliteVersion` throws. */
+/** Loads PGlite. Rejects with a UsageError if it is not installed or has an unknown version. */
 export async function importPglite(): Promise<typeof import('@electric-sql/pglite')> {
   pgliteVersion();
   return import('@electric-sql/pglite');
