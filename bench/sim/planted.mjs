@@ -299,8 +299,8 @@ export const mistakes = [
     what: 'after a crash between snapshot and log, the old log continues',
     like: 'canonical/raft#199',
     file: 'storage/file-storage',
-    from: "resumed, entries === 'stale' ? snapshot : null);",
-    to: 'resumed, null);',
+    from: "mark }, entries === 'stale' ? snapshot : null);",
+    to: 'mark }, null);',
   },
   {
     name: 'stopped-said-definitely',

@@ -2,6 +2,7 @@ import { type Clock, nowMs, type Timer } from '../base/clock.ts';
 import type { DirectoryLock, Disk, DiskFile } from '../base/disk.ts';
 import { type Callback, ChaosError, success } from '../base/errors.ts';
 import type { NoticeCode } from './notices.ts';
+import { markName } from './storage/durable-mark.ts';
 
 /** A disk call that has been in progress for more than 5 seconds. */
 export interface HangingCall {
@@ -87,7 +88,8 @@ export class DiskWatch {
     if (this.#timer === null) this.#lookAfter(hangingMs);
     return (outcome) => {
       this.#underWay.delete(call);
-      if (operation === 'write' || operation === 'sync') {
+      // Writes of the mark never wait for the disk, so counting them would understate its latency.
+      if ((operation === 'write' || operation === 'sync') && !path.endsWith(`/${markName}`)) {
         this.#writes++;
         this.#writesMs += this.#ageMs(call);
       }

@@ -154,11 +154,8 @@ export class RaftDriver {
 
   #recover({ durable, tornBytes }: Recovered, done: Callback<void>): void {
     if (tornBytes > 0) {
-      this.#events.noticed(
-        `dropped ${tornBytes} bytes of an unfinished write from the end of the log`,
-        'unfinished-write',
-        1,
-      );
+      const what = `dropped ${tornBytes} bytes of an incomplete record from the end of the log. That is harmless after a crash or a failed write; otherwise the file was truncated, and more may be missing`;
+      this.#events.noticed(what, 'unfinished-write', 1);
     }
     const { transport, clock } = this.#ports;
     transport.start(this.#transportEvents(), (started) => {

@@ -45,7 +45,7 @@ export type NoticeCode =
   /** A disk call has been in progress for more than 5 seconds. A `slow-disk` notice follows when it completes. */
   | 'hanging-disk'
   | 'slow-disk'
-  /** An incomplete write was dropped from the log at startup. */
+  /** An incomplete record, not known to have been synced, was dropped from the log at startup. */
   | 'unfinished-write'
   /** At startup, `peers` differed from the stored members. */
   | 'other-members';

@@ -12,6 +12,7 @@ import { configurationsIn } from './protocol/step-context.ts';
 import { realWorld } from './real-world.ts';
 import { type BootRecord, type DirectoryOwner, nobody, readBoot, storeBoot } from './storage/boot-record.ts';
 import { type Directory, directoryAt } from './storage/directory.ts';
+import { logFile } from './storage/file-format.ts';
 import { FileStorage, readStored } from './storage/file-storage.ts';
 import { newId, storeIdentity } from './storage/identity.ts';
 import { SnapshotFiles } from './storage/snapshot-files.ts';
@@ -208,7 +209,8 @@ async function lockUnlessReadOnly(directory: Directory): Promise<() => Promise<v
 
 async function withStored<T>(from: Directory, use: (state: CopiedState) => Promise<T>): Promise<T> {
   const snapshots = new SnapshotFiles(from, pieceBytes);
-  const { snapshot, replay, entries } = await readStored(from, await from.names(), snapshots);
+  const { snapshot, replay, entries } = await readStored(from, snapshots);
+  if (replay.segments.length === 0) throw logFile.damaged(from.path, 0, 'has a boot record, but no log');
   async function* pieces(): AsyncGenerator<Uint8Array> {
     for (let [offset, isLast] = [0, false]; !isLast; ) {
       const piece = await snapshots.read(snapshot?.index ?? 0, offset, pieceBytes);

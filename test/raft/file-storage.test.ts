@@ -150,7 +150,8 @@ describe('group commit', () => {
     operations.length = 0;
     await world.clock.drive(life.commit(...[1, 2, 3, 4, 5].map((write) => appending(write, message(1, `${write}`)))));
     expect(life.durable).toEqual([1, 5]);
-    expect(operations.map(({ kind }) => kind)).toEqual(['write', 'fdatasync', 'write', 'fdatasync']);
+    const ofLog = operations.filter(({ path }) => path !== 'data/durable');
+    expect(ofLog.map(({ kind }) => kind)).toEqual(['write', 'fdatasync', 'write', 'fdatasync']);
   });
 
   it('splits many writes into groups of limited length', async () => {
@@ -285,7 +286,7 @@ describe('drafts', () => {
     }
     host.crash();
     await found(world, host);
-    expect(host.disk.names('data')).toEqual(['boot', 'log-00000001.wal', 'other.tmp']);
+    expect(host.disk.names('data')).toEqual(['boot', 'durable', 'log-00000001.wal', 'other.tmp']);
   });
 });
 

@@ -47,6 +47,7 @@ it('a hanging disk is reported by status and notices, and the cluster continues'
   const [first, second] = nodes;
   const work = async () => {
     await led(nodes);
+    await sleep(100);
     first.disk.impair('hang', hang);
     expect(await first.raft.broadcast(bytes('during'))).toBe(2);
     expect(first.raft.status().hangingDisk).toBe(null);

@@ -14,7 +14,7 @@ type Files = ReadonlyMap<string, Uint8Array>;
 
 const entries = ['a', 'b'.repeat(700), 'c'].map((text) => message(2, text));
 
-/** A log of three records, and where each of them ends, from its header on. */
+/** A log of three records, and where each of them ends, from its header on. It has no mark, so it may be torn anywhere. */
 async function threeRecords(): Promise<{ files: Files; ends: number[] }> {
   const disk = new PlainDisk();
   const life = lifeOn(disk);
@@ -25,6 +25,7 @@ async function threeRecords(): Promise<{ files: Files; ends: number[] }> {
     await life.commit(appending(at + 1, entry));
     ends.push(length());
   }
+  disk.files.delete('durable');
   return { files: contentsOf(disk), ends };
 }
 

@@ -25,10 +25,12 @@ export class PowerCuts {
   readonly #durableNames: Map<string, PlainFile>;
   readonly #durable = new Map<PlainFile, Uint8Array>();
   #unsynced: DiskChange[] = [];
+  #mark: PlainFile | undefined;
 
   /** Everything there is at first is durable. */
   constructor(files: ReadonlyMap<string, PlainFile> = new Map()) {
     this.#durableNames = new Map(files);
+    this.#mark = files.get('durable');
     for (const file of files.values()) this.#durable.set(file, file.bytes.slice());
   }
 
@@ -41,6 +43,11 @@ export class PowerCuts {
         this.#settle((one) => one.kind === 'create' || one.kind === 'rename' || one.kind === 'remove');
         return;
       default:
+        // Only the latest mark is kept: it is the strictest, and the others would crowd out the subsets that matter.
+        if (change.kind === 'write' && change.file === this.#mark) {
+          this.#unsynced = this.#unsynced.filter((one) => one.kind !== 'write' || one.file !== change.file);
+        }
+        if (change.kind === 'create' && change.name === 'durable') this.#mark = change.file;
         this.#unsynced.push(change);
     }
   }

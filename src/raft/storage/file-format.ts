@@ -47,6 +47,7 @@ export const bootFile: FileKind = {
 };
 
 export const identityFile: FileKind = { ...bootFile, magic: 'RAFTIDEN' };
+export const markFile: FileKind = { ...logFile, magic: 'RAFTMARK' };
 
 /** Encodes a complete file: preamble | checksum of the content (u32) | content. */
 export function sealedFile(kind: FileKind, content: ByteWriter): Uint8Array {

@@ -8,9 +8,10 @@ import type { Write } from '../protocol/events.ts';
 import type { Configuration, Entry, SnapshotMeta } from '../protocol/messages.ts';
 import { type Boot, countBoot, type DirectoryOwner, storeCluster } from './boot-record.ts';
 import { type Directory, directoryAt } from './directory.ts';
+import { checkMark, DurableMark, markName, readMark } from './durable-mark.ts';
 import { logFile } from './file-format.ts';
 import { type LogReplay, newestRun, readLog, resumeLog } from './log-replay.ts';
-import { SegmentedLog } from './segmented-log.ts';
+import { type OpenedLog, SegmentedLog } from './segmented-log.ts';
 import { segmentDraftName, segmentNameOf, segmentNumbers } from './segments.ts';
 import { SnapshotFiles, type SnapshotOrigin, snapshotDraftNames } from './snapshot-files.ts';
 import type { Recovered, SnapshotPiece, Storage, StorageEvents, StoredPiece } from './storage.ts';
@@ -41,6 +42,7 @@ export class FileStorage implements Storage {
   #unlock: (() => Promise<void>) | null = null;
   #claimed: { readonly owner: DirectoryOwner; readonly boot: Boot } | null = null;
   #log: SegmentedLog | null = null;
+  #mark: DurableMark | null = null;
   #closed = false;
 
   constructor(clock: Clock, disk: Disk, directory: string, options: FileStorageOptions = {}) {
@@ -102,6 +104,7 @@ export class FileStorage implements Storage {
     assert(!this.#closed, 'storage is closed once');
     this.#closed = true;
     this.#log?.stop();
+    this.#mark?.stop();
     this.#work.whenIdle(() => {
       this.#shut().then(
         () => done(success(undefined)),
@@ -143,13 +146,14 @@ export class FileStorage implements Storage {
   async #recover(events: StorageEvents): Promise<Recovered> {
     const directory = this.#directory;
     await this.#enter();
-    const names = await directory.names();
     // `readStored` modifies no files, so if it throws on corruption, the directory is left untouched.
-    const { snapshot, replay, entries } = await readStored(directory, names, this.#snapshots);
+    const { names, snapshot, replay, entries } = await readStored(directory, this.#snapshots);
     await directory.sync();
     for (const name of leftovers(names)) await directory.remove(name);
+    const mark = new DurableMark(this.#clock, await directory.open(markName), this.#work);
+    this.#mark = mark;
     const resumed = await resumeLog(directory, replay);
-    await this.#startLog(events, replay, resumed, entries === 'stale' ? snapshot : null);
+    await this.#startLog(events, { replay, resumed, mark }, entries === 'stale' ? snapshot : null);
     await this.#deleteReplaced();
     const { term, votedFor } = replay.image;
     const tornBytes = replay.segments.reduce((sum, segment) => sum + segment.tornBytes, 0);
@@ -157,20 +161,15 @@ export class FileStorage implements Storage {
   }
 
   /** Opens the log for writing. If `restart` is given, durably resets the log to start after that snapshot. */
-  async #startLog(
-    events: StorageEvents,
-    replay: LogReplay,
-    resumed: Awaited<ReturnType<typeof resumeLog>>,
-    restart: SnapshotMeta | null,
-  ): Promise<void> {
+  async #startLog(events: StorageEvents, found: OpenedLog, restart: SnapshotMeta | null): Promise<void> {
     let reported = events;
-    const log = new SegmentedLog(this.#directory, this.#segmentBytes, { replay, resumed }, this.#work, {
+    const log = new SegmentedLog(this.#directory, this.#segmentBytes, found, this.#work, {
       durable: (write) => reported.durable(write),
       failed: (error) => reported.failed(error),
     });
     this.#log = log;
     if (restart === null) return;
-    const { term, votedFor } = replay.image;
+    const { term, votedFor } = found.replay.image;
     const { index } = restart;
     const restartAfter = { index, term: restart.term };
     await this.#clock.promise<void>((resolve, reject) => {
@@ -186,9 +185,11 @@ export class FileStorage implements Storage {
   }
 
   async #shut(): Promise<void> {
-    const [log, unlock] = [this.#log, this.#unlock];
+    const [log, mark, unlock] = [this.#log, this.#mark, this.#unlock];
     this.#log = null;
+    this.#mark = null;
     this.#unlock = null;
+    await mark?.close();
     await log?.close();
     await this.#snapshots.close();
     await unlock?.();
@@ -204,21 +205,23 @@ function leftovers(names: readonly string[]): string[] {
 }
 
 interface StoredState {
+  readonly names: readonly string[];
   readonly snapshot: SnapshotMeta | null;
   readonly replay: LogReplay;
   /** The log entries after the snapshot, or `stale` if the log does not contain the snapshot's last entry and must be replaced. */
   readonly entries: readonly Entry[] | 'stale';
 }
 
-/** Reads the stored state from a directory, given its file names. Modifies nothing, and throws if anything is corrupt or missing. */
-export async function readStored(
-  directory: Directory,
-  names: readonly string[],
-  snapshots: SnapshotFiles,
-): Promise<StoredState> {
+/** Reads the stored state from a directory. Modifies nothing, and throws if anything is corrupt or missing. */
+export async function readStored(directory: Directory, snapshots: SnapshotFiles): Promise<StoredState> {
+  // The mark is read first, because a running node advances it while its log is read.
+  const mark = await readMark(directory);
+  const names = await directory.names();
   const snapshot = await snapshots.open(names);
   const replay = await readLog(directory, names);
-  return { snapshot, replay, entries: entriesAfter(snapshot, replay, directory.path) };
+  const entries = entriesAfter(snapshot, replay, directory.path);
+  if (mark !== null) checkMark(directory, mark, replay);
+  return { names, snapshot, replay, entries };
 }
 
 function entriesAfter(snapshot: SnapshotMeta | null, replay: LogReplay, directory: string): readonly Entry[] | 'stale' {

@@ -3,12 +3,19 @@ import { asChaosError, type ChaosError, type Outcome } from '../../base/errors.t
 import type { Write } from '../protocol/events.ts';
 import type { Coverage } from './coverage.ts';
 import type { Directory } from './directory.ts';
+import type { DurableMark } from './durable-mark.ts';
 import { fragmented } from './fragments.ts';
 import { type Checkpoint, encodeGroup, sealGroup } from './groups.ts';
 import type { LogReplay, ResumedLog } from './log-replay.ts';
 import { makeSegment, type OpenSegment, segmentHeaderBytes, segmentNameOf } from './segments.ts';
 import type { StorageEvents } from './storage.ts';
 import type { Work } from './work.ts';
+
+export interface OpenedLog {
+  readonly replay: LogReplay;
+  readonly resumed: ResumedLog;
+  readonly mark: DurableMark;
+}
 
 /**
  * The write side of the log. Writes that arrive while the disk is busy are batched into a group and synced together (group commit). A failed write is
@@ -26,6 +33,7 @@ export class SegmentedLog {
   readonly #work: Work;
   readonly #events: StorageEvents;
   readonly #coverage: Coverage;
+  readonly #mark: DurableMark;
   #current: OpenSegment;
   #next: OpenSegment | null;
   #making = false;
@@ -36,13 +44,7 @@ export class SegmentedLog {
   #busy = false;
   #stopped = false;
 
-  constructor(
-    directory: Directory,
-    segmentBytes: number,
-    found: { readonly replay: LogReplay; readonly resumed: ResumedLog },
-    work: Work,
-    events: StorageEvents,
-  ) {
+  constructor(directory: Directory, segmentBytes: number, found: OpenedLog, work: Work, events: StorageEvents) {
     this.#directory = directory;
     this.#segmentBytes = segmentBytes;
     this.#work = work;
@@ -52,6 +54,8 @@ export class SegmentedLog {
     this.#current = found.resumed.current;
     this.#next = found.resumed.next;
     this.#nextGroup = found.resumed.nextGroup;
+    this.#mark = found.mark;
+    this.#mark.advance({ segment: this.#current.number, offset: this.#current.end });
   }
 
   append(write: Write): void {
@@ -102,6 +106,7 @@ export class SegmentedLog {
       if (checkpoint !== null) this.#coverage.begin(current.number, checkpoint);
       for (const write of writes) this.#coverage.note(write);
       current.end += bytes.length;
+      this.#mark.advance({ segment: current.number, offset: current.end });
       this.#nextGroup = (this.#nextGroup + 1) >>> 0;
       if (seals) this.#switchSegment();
       this.#prepareNextSegment();
