@@ -164,6 +164,7 @@ export class LocalMember implements MemberPort {
   async backup(path: string, timeoutMs: number): Promise<Recovery> {
     await this.read(timeoutMs);
     return await backUpState(this.#ports, path, this.#settings.clusterId, {
+      directory: this.#directory,
       state: () => this.#state(),
       snapshotPieces: (index) => this.#running().snapshotPieces(index),
     });

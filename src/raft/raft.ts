@@ -242,7 +242,8 @@ export class Raft<Result = unknown> {
    * Writes a backup to an empty or nonexistent directory while the cluster keeps running. The backup contains only committed messages, including
    * every message acknowledged before this call. Use `recoverCluster` to start a new cluster from it.
    *
-   * Rejects with the same errors as `read`, or with a system error code such as `ENOSPC` if the backup cannot be written.
+   * Rejects with the same errors as `read`, with `wrong-directory` if `path` is not empty or is inside the node's directory, or with a system error
+   * code such as `ENOSPC` if the backup cannot be written.
    */
   async backup(path: string, timeoutMs: number = this.#settings.requestTimeoutMs): Promise<Recovery> {
     checkPath(path, 'Name the directory of the backup.');

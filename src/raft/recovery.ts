@@ -11,10 +11,12 @@ import type { State } from './protocol/state.ts';
 import { configurationsIn } from './protocol/step-context.ts';
 import { realWorld } from './real-world.ts';
 import { type BootRecord, type DirectoryOwner, nobody, readBoot, storeBoot } from './storage/boot-record.ts';
-import { type Directory, directoryAt } from './storage/directory.ts';
+import { type Directory, directoryAt, isLockName } from './storage/directory.ts';
+import { markName } from './storage/durable-mark.ts';
 import { logFile } from './storage/file-format.ts';
 import { FileStorage, readStored } from './storage/file-storage.ts';
 import { newId, storeIdentity } from './storage/identity.ts';
+import { corruptBackup, type Manifest, manifestName, storeManifest, verifyManifest } from './storage/manifest.ts';
 import { SnapshotFiles } from './storage/snapshot-files.ts';
 import type { Recovered } from './storage/storage.ts';
 
@@ -73,15 +75,16 @@ const betweenAttemptsMs = 100;
  * Copies a node's state to a new directory, even while the node is running. The copy reflects the node's disk, so it may lack the newest messages or
  * include messages that were never acknowledged. For an exact backup, use `Raft.backup`.
  *
- * Rejects with `wrong-directory` if `from` is not a node's directory or `path` is not empty, and with `corrupt-log` or a similar code if `from` is
- * corrupt.
+ * Rejects with `wrong-directory` if `from` is not a node's directory or `path` is not empty or is inside `from`, and with `corrupt-log` or a similar
+ * code if `from` is corrupt.
  */
 export async function backUp(config: BackupConfig, ports: RecoveryPorts | null = null): Promise<Recovery> {
   checkKeys('the configuration of the backup', config, ['from', 'path']);
   const { clock, disk, from, to } = placesOf(config, ports);
-  const record = await recordOf(from);
-  return await whileFilesChange(clock, to, () =>
-    withStored(from, (state) => storeBackup(clock, disk, to, state, record)),
+  checkOutside(to, from.path);
+  const source = await verifiedSource(from);
+  return await whileFilesChange(clock, to, async () =>
+    storeBackup(clock, disk, to, await readState(from, source), source),
   );
 }
 
@@ -90,9 +93,14 @@ export async function backUpState(
   { clock, disk }: RecoveryPorts,
   path: string,
   clusterId: string,
-  node: { readonly state: () => State; readonly snapshotPieces: (index: number) => AsyncIterable<Uint8Array> },
+  node: {
+    readonly directory: string;
+    readonly state: () => State;
+    readonly snapshotPieces: (index: number) => AsyncIterable<Uint8Array>;
+  },
 ): Promise<Recovery> {
   const to = directoryAt(clock, disk, path);
+  checkOutside(to, node.directory);
   return await whileFilesChange(clock, to, () => {
     const { snapshot, log, commitIndex, term, config } = node.state();
     const covered = snapshot?.index ?? 0;
@@ -104,18 +112,19 @@ export async function backUpState(
 
 /** Calls `copy` to copy a running node's files, and retries if the node replaces a file in the meantime. */
 async function whileFilesChange<T>(clock: Clock, to: Directory, copy: () => Promise<T>): Promise<T> {
-  await checkEmpty(to);
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await copy();
-    } catch (error) {
-      const isReplaced =
-        error instanceof ChaosError && /^(ENOENT|no-snapshot|corrupt-log|corrupt-snapshot)$/.test(error.code);
-      if (!isReplaced || attempt === attempts) throw error;
-      for (const name of await to.names()) await to.remove(name);
-      await sleep(clock, betweenAttemptsMs);
+  return await intoEmpty(to, async () => {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await copy();
+      } catch (error) {
+        const isReplaced =
+          error instanceof ChaosError && /^(ENOENT|no-snapshot|corrupt-log|corrupt-snapshot)$/.test(error.code);
+        if (!isReplaced || attempt === attempts) throw error;
+        for (const name of await to.dataNames()) await to.remove(name);
+        await sleep(clock, betweenAttemptsMs);
+      }
     }
-  }
+  });
 }
 
 /**
@@ -126,8 +135,9 @@ async function whileFilesChange<T>(clock: Clock, to: Directory, copy: () => Prom
  * Messages that the source node had not received are lost, even if they were acknowledged. All messages that it had received are delivered, even if
  * they were never acknowledged.
  *
- * Rejects with `directory-in-use` if the node is still running, with `wrong-directory` if `path` is not empty, and with `corrupt-log` or a similar
- * code if `from` is corrupt.
+ * Rejects with `directory-in-use` if the node is still running, with `wrong-directory` if `path` is not empty or is inside `from`, with
+ * `corrupt-backup` if a file of a backup is missing, truncated, changed or stray, and with `corrupt-log` or a similar code if a node's directory is
+ * corrupt. In these cases nothing is written to `path`.
  */
 export async function recoverCluster(config: RecoveryConfig, ports: RecoveryPorts | null = null): Promise<Recovery> {
   checkKeys('the configuration of the recovery', config, ['from', 'path', 'self', 'address', 'clusterId']);
@@ -136,14 +146,16 @@ export async function recoverCluster(config: RecoveryConfig, ports: RecoveryPort
   checkedAddress('address', address);
   if (config.clusterId !== undefined) checkName('clusterId', config.clusterId);
   const { clock, disk, from, to } = placesOf(config, ports);
-  const { owner, founders } = await recordOf(from);
+  checkOutside(to, from.path);
+  const source = await verifiedSource(from);
+  const { owner, founders } = source;
   const unlock = owner.id === nobody.id ? async () => {} : await lockUnlessReadOnly(from);
   try {
-    await checkEmpty(to);
+    const state = await readState(from, source);
     const alone = votersAt({ [self]: address });
     const random = seededRandom(0).fork(`${clock.wallMs()} ${clock.nowNs()}`);
     const logId = newId(random);
-    return await withStored(from, async (state) => {
+    return await intoEmpty(to, async () => {
       const { snapshot, entries } = state;
       await storeState(clock, disk, to, {
         ...state,
@@ -180,17 +192,48 @@ function placesOf({ from, path }: BackupConfig, ports: RecoveryPorts | null) {
 
 type OwnerRecord = Pick<BootRecord, 'founders'> & { readonly owner: DirectoryOwner };
 
-async function recordOf(from: Directory): Promise<OwnerRecord> {
+/** A backup with its manifest, or a node's directory, which has none. */
+type Source = OwnerRecord & { readonly manifest: Manifest | null };
+
+async function verifiedSource(from: Directory): Promise<Source> {
+  const manifest = await verifyManifest(from);
   const boot = await readBoot(from);
-  if (boot !== null) return boot;
-  throw new ChaosError('wrong-directory', `${from.path} is not the directory of a node: it has no file boot`, {
+  if (manifest === null && boot?.owner.id === nobody.id) {
+    throw corruptBackup(from.pathOf(manifestName), 'is missing: the backup or its copy was not completed');
+  }
+  if (boot !== null) return { ...boot, manifest };
+  const what = `is not the directory of a node or a complete backup: it has neither boot nor ${manifestName}`;
+  throw new ChaosError('wrong-directory', `${from.path} ${what}`, {
     remedy: 'Name a backup, or the directory that was the `path` of a node.',
   });
 }
 
+/** Throws if the copy would be inside its source, and so would change it and be deleted with it. */
+function checkOutside(to: Directory, source: string): void {
+  if (!to.path.startsWith(`${source}/`)) return;
+  throw new ChaosError('wrong-directory', `${to.path} is inside ${source}, the directory that is copied`, {
+    remedy: 'Name a directory outside of it.',
+  });
+}
+
+/** Creates the directory and runs `write` under its lock, so that two copies cannot mix. Throws unless the directory is empty. */
+async function intoEmpty<T>(to: Directory, write: () => Promise<T>): Promise<T> {
+  await to.make();
+  // The first check keeps lock files out of a directory that is refused. The second one catches a copy that finished in between.
+  await checkEmpty(to);
+  const unlock = await to.lock();
+  try {
+    await checkEmpty(to);
+    return await write();
+  } finally {
+    await unlock();
+    // A lock file that cannot be removed is harmless, because readers ignore it.
+    for (const name of (await to.names()).filter(isLockName)) await to.remove(name).catch(() => undefined);
+  }
+}
+
 async function checkEmpty(directory: Directory): Promise<void> {
-  await directory.make();
-  const names = await directory.names();
+  const names = await directory.dataNames();
   if (names.length === 0) return;
   throw new ChaosError('wrong-directory', `${directory.path} is not empty: it has ${names.slice(0, 3).join(', ')}`, {
     remedy: 'Name a directory that is empty or does not exist. The rest of an unfinished copy may be deleted.',
@@ -207,7 +250,7 @@ async function lockUnlessReadOnly(directory: Directory): Promise<() => Promise<v
   }
 }
 
-async function withStored<T>(from: Directory, use: (state: CopiedState) => Promise<T>): Promise<T> {
+async function readState(from: Directory, { manifest, founders }: Source): Promise<CopiedState> {
   const snapshots = new SnapshotFiles(from, pieceBytes);
   const { snapshot, replay, entries } = await readStored(from, snapshots);
   if (replay.segments.length === 0) throw logFile.damaged(from.path, 0, 'has a boot record, but no log');
@@ -220,7 +263,11 @@ async function withStored<T>(from: Directory, use: (state: CopiedState) => Promi
       offset += piece.data.length;
     }
   }
-  return await use({ term: replay.image.term, snapshot, pieces, entries: entries === 'stale' ? [] : entries });
+  const state = { term: replay.image.term, snapshot, pieces, entries: entries === 'stale' ? [] : entries };
+  const { lastIndex, lastTerm } = contentOf(state, founders);
+  if (manifest === null || (manifest.lastIndex === lastIndex && manifest.lastTerm === lastTerm)) return state;
+  const what = `names entry ${manifest.lastIndex} of term ${manifest.lastTerm} as the last, but the log ends with entry ${lastIndex} of term ${lastTerm}`;
+  throw corruptBackup(from.pathOf(manifestName), what);
 }
 
 async function storeBackup(
@@ -231,13 +278,15 @@ async function storeBackup(
   { owner, founders }: OwnerRecord,
 ): Promise<Recovery> {
   await storeState(clock, disk, to, state);
-  for (const name of await to.names()) if (name.startsWith('lock-')) await to.remove(name);
+  await to.remove(markName);
   await storeBoot(to, { ...owner, ...nobody }, { ...noBoot, founders });
-  return contentOf(state, founders);
+  const content = contentOf(state, founders);
+  await storeManifest(to, content);
+  return content;
 }
 
 /**
- * Writes a node's copied state to a new directory, except for the boot record. A node cannot start there without that record, so an incomplete copy
+ * Writes a node's copied state to a new, locked directory, except for the boot record. A node cannot start there without that record, so an incomplete copy
  * is never used.
  */
 async function storeState(
@@ -246,7 +295,7 @@ async function storeState(
   to: Directory,
   { term, snapshot, pieces, entries }: CopiedState,
 ): Promise<void> {
-  const storage = new FileStorage(clock, disk, to.path);
+  const storage = new FileStorage(clock, disk, to.path, { isLocked: true });
   const lastWrite = entries.length + 1;
   let ended: Callback<void> = () => {};
   const events = {

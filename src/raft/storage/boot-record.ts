@@ -8,7 +8,9 @@ import type { Directory } from './directory.ts';
 import { bootFile, logFile, openedFile, sealedFile } from './file-format.ts';
 import { identityOfStart, newId, readIdentity, storeIdentity } from './identity.ts';
 import { readLog } from './log-replay.ts';
+import { manifestName } from './manifest.ts';
 import { makeSegment, segmentNumbers } from './segments.ts';
+import { snapshotIndices } from './snapshot-files.ts';
 
 /** The node and the cluster that a directory belongs to. The owner never changes. */
 export interface DirectoryOwner {
@@ -139,17 +141,22 @@ export function bootIn(path: string, bytes: Uint8Array): BootRecord & { owner: D
   });
 }
 
+/** Throws if the directory is a backup, complete or not. It needs no lock, which would leave a file in the backup. */
+export async function refuseBackup(directory: Directory): Promise<void> {
+  const owner = (await readBoot(directory))?.owner;
+  if (owner?.id !== nobody.id && (await directory.read(manifestName)) === null) return;
+  const what = owner === undefined ? 'an incomplete backup' : `a backup of the cluster ${owner.clusterId}`;
+  throw new ChaosError('wrong-directory', `${directory.path} is ${what}`, {
+    remedy: 'Begin a new cluster with it by `recoverCluster`, which copies it to the directory of a node.',
+  });
+}
+
 /**
  * Throws if the directory belongs to another node or cluster. Using it could make this node vote twice in a term or deliver another cluster's
  * messages.
  */
 function checkOwner(directory: string, found: DirectoryOwner, { id, clusterId }: DirectoryOwner): void {
   if (found.id === id && found.clusterId === clusterId) return;
-  if (found.id === nobody.id) {
-    throw new ChaosError('wrong-directory', `${directory} is a backup of the cluster ${found.clusterId}`, {
-      remedy: 'Begin a new cluster with it by `recoverCluster`, which copies it to the directory of a node.',
-    });
-  }
   const whose = `is the directory of node ${found.id} of the cluster ${found.clusterId}`;
   throw new ChaosError('wrong-directory', `${directory} ${whose}, not of ${id} of ${clusterId}`, {
     remedy:
@@ -158,9 +165,12 @@ function checkOwner(directory: string, found: DirectoryOwner, { id, clusterId }:
 }
 
 /**
- * Creates an empty log, unless an interrupted first start already did. Throws if the log has entries, because that means the boot record was lost.
+ * Creates an empty log, unless an interrupted first start already did. Throws if there are entries or a snapshot, because then the boot record
+ * was lost, or a backup or recovery was interrupted.
  */
 async function beginLog(directory: Directory, names: readonly string[]): Promise<void> {
+  if (snapshotIndices(names).length > 0)
+    throw bootFile.damaged(directory.pathOf('boot'), 0, 'is missing beside a snapshot');
   if (segmentNumbers(names).length > 0) {
     const { lastGroup } = await readLog(directory, names);
     if (lastGroup !== 0) throw bootFile.damaged(directory.pathOf('boot'), 0, 'is missing beside a log');

@@ -4,12 +4,17 @@ import type { DirectoryLock, Disk, DiskFile } from '../../base/disk.ts';
 export type Directory = ReturnType<typeof directoryAt>;
 export type OpenFile = ReturnType<typeof openFile>;
 
+export function isLockName(name: string): boolean {
+  return /^lock-[0-9]+(\.[0-9a-f]+)?$/.test(name);
+}
+
 /** A promise-based wrapper around a node's directory. Log writes use callbacks instead. */
 export function directoryAt(clock: Clock, disk: Disk, path: string) {
   const pathOf = (name: string): string => `${path}/${name}`;
   const sync = (directory = path) => promised<void>(clock, (done) => disk.syncDirectory(directory, done));
   const open = async (name: string, access?: 'read') =>
     openFile(clock, await promised<DiskFile>(clock, (done) => disk.open(pathOf(name), done, access)));
+  const names = () => promised<readonly string[]>(clock, (done) => disk.list(path, done));
   /** Durably renames a file. */
   const rename = async (from: string, to: string): Promise<void> => {
     await promised<void>(clock, (done) => disk.rename(pathOf(from), pathOf(to), done));
@@ -30,14 +35,16 @@ export function directoryAt(clock: Clock, disk: Disk, path: string) {
     pathOf,
     sync,
     open,
-    names: () => promised<readonly string[]>(clock, (done) => disk.list(path, done)),
+    names,
+    /** The names without the files that locking leaves behind. */
+    dataNames: async () => (await names()).filter((name) => !isLockName(name)),
     read: (name: string) => promised<Uint8Array | null>(clock, (done) => disk.readFile(pathOf(name), done)),
     remove: (name: string) => promised<void>(clock, (done) => disk.remove(pathOf(name), done)),
     /** Durably creates the directory and its parents. */
     make: async (): Promise<void> => {
       await promised<void>(clock, (done) => disk.makeDirectory(path, done));
-      const names = path.split('/').filter((name) => name !== '');
-      for (let depth = names.length - 1; depth >= 0; depth--) await sync(names.slice(0, depth).join('/') || '.');
+      const parts = path.split('/').filter((name) => name !== '');
+      for (let depth = parts.length - 1; depth >= 0; depth--) await sync(parts.slice(0, depth).join('/') || '.');
     },
     /** Locks the directory. Resolves to a function that unlocks it. */
     lock: async (): Promise<() => Promise<void>> => {

@@ -6,7 +6,7 @@ import type { Random } from '../../base/random.ts';
 import type { KnownCluster } from '../codec/directories.ts';
 import type { Write } from '../protocol/events.ts';
 import type { Configuration, Entry, SnapshotMeta } from '../protocol/messages.ts';
-import { type Boot, countBoot, type DirectoryOwner, storeCluster } from './boot-record.ts';
+import { type Boot, countBoot, type DirectoryOwner, refuseBackup, storeCluster } from './boot-record.ts';
 import { type Directory, directoryAt } from './directory.ts';
 import { checkMark, DurableMark, markName, readMark } from './durable-mark.ts';
 import { logFile } from './file-format.ts';
@@ -22,6 +22,8 @@ export interface FileStorageOptions {
   readonly segmentBytes?: number;
   /** The size of a snapshot chunk, in bytes. Each chunk has its own checksum and is always read in full. */
   readonly snapshotChunkBytes?: number;
+  /** Whether the caller has created and locked the directory, and will unlock it. */
+  readonly isLocked?: boolean;
 }
 
 export const defaultSizes = {
@@ -50,6 +52,7 @@ export class FileStorage implements Storage {
     this.#clock = clock;
     this.#directory = directoryAt(clock, disk, directory);
     this.#segmentBytes = segmentBytes;
+    if (options.isLocked) this.#unlock = async () => {};
     this.#snapshots = new SnapshotFiles(this.#directory, snapshotChunkBytes);
   }
 
@@ -59,6 +62,7 @@ export class FileStorage implements Storage {
    */
   claim(owner: DirectoryOwner, founders: Configuration, random: Random, done: Callback<Boot>): void {
     const count = async (): Promise<Boot> => {
+      await refuseBackup(this.#directory);
       await this.#enter();
       const boot = await countBoot(this.#directory, owner, founders, random);
       this.#claimed = { owner, boot };

@@ -36,7 +36,7 @@ export class SnapshotFiles {
    * there is no snapshot.
    */
   async open(names: readonly string[]): Promise<SnapshotMeta | null> {
-    this.#indices = names.flatMap((name) => snapshotName.exec(name)?.slice(1).map(Number) ?? []).sort((a, b) => b - a);
+    this.#indices = snapshotIndices(names);
     const newest = this.#indices[0];
     if (newest === undefined) return null;
     return await this.#reading(newest, async (reader) => {
@@ -92,6 +92,11 @@ export class SnapshotFiles {
       await reader.close();
     }
   }
+}
+
+/** Extracts the snapshot indices from a directory listing, newest first. */
+export function snapshotIndices(names: readonly string[]): number[] {
+  return names.flatMap((name) => snapshotName.exec(name)?.slice(1).map(Number) ?? []).sort((a, b) => b - a);
 }
 
 function nameOf(index: number): string {

@@ -1,0 +1,81 @@
+import { createHash } from 'node:crypto';
+import { ByteWriter } from '../../base/bytes.ts';
+import { ChaosError } from '../../base/errors.ts';
+import { list, record, text, u53 } from '../codec/values.ts';
+import type { Directory } from './directory.ts';
+import { type FileKind, openedFile, sealedFile } from './file-format.ts';
+
+export const manifestName = 'backup-manifest';
+
+interface FileSummary {
+  readonly name: string;
+  readonly bytes: number;
+  readonly sha256: string;
+}
+
+/** The contents of a backup's manifest. It is written last, so it also proves that the backup was completed. */
+export interface Manifest {
+  readonly lastTerm: number;
+  readonly lastIndex: number;
+  readonly files: readonly FileSummary[];
+}
+
+const fileSummaries = list(record<FileSummary>((take) => ({ name: take(text), bytes: take(u53), sha256: take(text) })));
+const manifest = record<Manifest>((take) => ({
+  lastTerm: take(u53),
+  lastIndex: take(u53),
+  files: take(fileSummaries),
+}));
+const manifestFile: FileKind = { magic: 'RAFTBACK', version: 1, damaged: (path, _, what) => corruptBackup(path, what) };
+
+const readBytes = 1024 * 1024;
+
+export function corruptBackup(path: string, what: string): ChaosError {
+  return new ChaosError('corrupt-backup', `${path} ${what}`, {
+    remedy: 'Copy the whole backup again into an empty directory, or use another backup.',
+  });
+}
+
+/** Completes a backup by listing all its files. */
+export async function storeManifest(backup: Directory, last: Omit<Manifest, 'files'>): Promise<void> {
+  const files: FileSummary[] = [];
+  for (const name of await backup.dataNames()) files.push(await summarize(backup, name));
+  const content = new ByteWriter();
+  manifest.write(content, { ...last, files });
+  await backup.replace(manifestName, sealedFile(manifestFile, content));
+}
+
+/** Returns the directory's manifest, or null if it has none. Throws `corrupt-backup` if a file is missing, changed or not listed. */
+export async function verifyManifest(backup: Directory): Promise<Manifest | null> {
+  const stored = await backup.read(manifestName);
+  if (stored === null) return null;
+  const found = openedFile(manifestFile, backup.pathOf(manifestName), stored, (reader) => manifest.read(reader));
+  const names = await backup.dataNames();
+  for (const { name, bytes, sha256 } of found.files) {
+    const path = backup.pathOf(name);
+    if (!names.includes(name)) throw corruptBackup(path, 'is missing from the backup');
+    const actual = await summarize(backup, name);
+    if (actual.bytes !== bytes) throw corruptBackup(path, `has ${actual.bytes} bytes, but was backed up with ${bytes}`);
+    if (actual.sha256 !== sha256) throw corruptBackup(path, 'has changed since the backup: its checksum differs');
+  }
+  const stray = names.find((name) => name !== manifestName && !found.files.some((file) => file.name === name));
+  if (stray !== undefined) throw corruptBackup(backup.pathOf(stray), 'does not belong to the backup');
+  return found;
+}
+
+/** Uses SHA-256, because a CRC of a whole file does not change when a block is replaced together with its own trailing CRC. */
+async function summarize(directory: Directory, name: string): Promise<FileSummary> {
+  const file = await directory.open(name, 'read');
+  const hash = createHash('sha256');
+  let bytes = 0;
+  await file.orClosed(async () => {
+    for (let isLast = false; !isLast; ) {
+      const chunk = await file.read(bytes, readBytes);
+      hash.update(chunk);
+      bytes += chunk.length;
+      isLast = chunk.length < readBytes;
+    }
+  });
+  await file.close();
+  return { name, bytes, sha256: hash.digest('hex') };
+}
