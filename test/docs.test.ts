@@ -50,7 +50,7 @@ const plantedFile = join(root, 'bench/sim/planted.mjs');
 const variables = inSources('cluster', /environment\['(\w+)'\]/g);
 const raftErrors = [
   ...inSources('raft', /new RaftError\(\s*'([\w-]+)'/g),
-  ...captured(sourceOf('raft/errors.ts'), /^ {2}'?([\w-]+)'?:\s*'/gm),
+  ...captured(sourceOf('raft/errors.ts'), /^ {2}'?([a-z-]+)'?:\s*'/gm),
 ];
 
 /** The lists that the docs and the code share: the names on the page, and those in the code. */

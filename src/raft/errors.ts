@@ -97,9 +97,26 @@ export function errorOfAnswer(answer: Answer & { readonly ok: false }): RaftErro
   return new RaftError(answer.code, words[answer.code], answer.definite);
 }
 
-/** Copies a disk error for the user, adding a generic `remedy` if the error has none. */
+/** The remedies for the error codes that mean that no file descriptor is free. */
+export const descriptorRemedies: Readonly<Record<string, string> & Record<'EMFILE' | 'ENFILE', string>> = {
+  EMFILE: 'Close files or connections of this process, or raise its limit (`ulimit -n`).',
+  ENFILE: 'Close files or connections on this machine, or raise its limit (`fs.file-max`).',
+};
+
+const diskRemedies: Readonly<Record<string, string>> = {
+  ENOSPC: 'Make room on the disk.',
+  EDQUOT: 'Make room on the disk, or raise the quota.',
+  EIO: 'Repair or replace the disk.',
+  EROFS: 'Check the disk, and mount it writable.',
+  EACCES: 'Give the user of this process access to the directory and its files.',
+  EPERM: 'Give the user of this process access to the directory and its files.',
+  ENOENT: 'Find out what deleted or moved files of the running node, and put them back.',
+};
+
+/** Copies a disk error for the user, adding the `remedy` for its code if the error has none. */
 export function failedDisk(error: ChaosError): ChaosError {
-  const { code, message, remedy = 'Make room on the disk or repair it. Then start the node again.' } = error;
+  const { code, message } = error;
+  const remedy = error.remedy ?? `${diskRemedies[code] ?? 'Fix the cause of this error.'} Then start the node again.`;
   return new ChaosError(code, message, { remedy, cause: error });
 }
 

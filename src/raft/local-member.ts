@@ -5,6 +5,7 @@ import type { Application } from './application-queue.ts';
 import { Certificates } from './certificates.ts';
 import type { LeaderChange } from './config.ts';
 import type { CheckedConfig } from './config-checks.ts';
+import { withDescriptorRetry } from './descriptor-retry.ts';
 import { DiskWatch } from './disk-watch.ts';
 import type { RaftDriver } from './driver.ts';
 import type { DriverEvents, DriverTrace } from './driver-ports.ts';
@@ -105,7 +106,10 @@ export class LocalMember implements MemberPort {
     this.#events = events;
     const { clock, disk, network } = ports;
     this.#diskWatch = new DiskWatch(clock, disk, (what, code) => events.noticed(what, code, 1));
-    this.#ports = { ...ports, disk: this.#diskWatch.disk, network: this.#meter.counted(network) };
+    const stopError = () => (this.#stopped ? stoppedError(this.#failure, true) : null);
+    // The retries wrap the watch, so that waiting for a descriptor is not reported as a hanging disk.
+    const retrying = withDescriptorRetry(clock, this.#diskWatch.disk, events.noticed, stopError);
+    this.#ports = { ...ports, disk: retrying, network: this.#meter.counted(network) };
     const { tls } = settings;
     this.#certificates = tls && secured && new Certificates(clock, secured, tls, events.noticed);
     const state = () => this.#driver?.state ?? null;
@@ -163,8 +167,7 @@ export class LocalMember implements MemberPort {
 
   async backup(path: string, timeoutMs: number): Promise<Recovery> {
     await this.read(timeoutMs);
-    return await backUpState(this.#ports, path, this.#settings.clusterId, {
-      directory: this.#directory,
+    return await backUpState(this.#ports, { from: this.#directory, path }, this.#settings.clusterId, {
       state: () => this.#state(),
       snapshotPieces: (index) => this.#running().snapshotPieces(index),
     });

@@ -45,6 +45,9 @@ export type NoticeCode =
   /** A disk call has been in progress for more than 5 seconds. A `slow-disk` notice follows when it completes. */
   | 'hanging-disk'
   | 'slow-disk'
+  /** A file cannot be opened (`EMFILE`, `ENFILE`), and the node keeps retrying. A `file-descriptors-free` notice follows when it succeeds. */
+  | 'no-file-descriptors'
+  | 'file-descriptors-free'
   /** An incomplete record, not known to have been synced, was dropped from the log at startup. */
   | 'unfinished-write'
   /** At startup, `peers` differed from the stored members. */

@@ -91,16 +91,12 @@ export async function backUp(config: BackupConfig, ports: RecoveryPorts | null =
 /** Writes the committed state of a running node to a new directory. */
 export async function backUpState(
   { clock, disk }: RecoveryPorts,
-  path: string,
+  { from, path }: BackupConfig,
   clusterId: string,
-  node: {
-    readonly directory: string;
-    readonly state: () => State;
-    readonly snapshotPieces: (index: number) => AsyncIterable<Uint8Array>;
-  },
+  node: { readonly state: () => State; readonly snapshotPieces: (index: number) => AsyncIterable<Uint8Array> },
 ): Promise<Recovery> {
   const to = directoryAt(clock, disk, path);
-  checkOutside(to, node.directory);
+  checkOutside(to, from);
   return await whileFilesChange(clock, to, () => {
     const { snapshot, log, commitIndex, term, config } = node.state();
     const covered = snapshot?.index ?? 0;
@@ -191,7 +187,6 @@ function placesOf({ from, path }: BackupConfig, ports: RecoveryPorts | null) {
 }
 
 type OwnerRecord = Pick<BootRecord, 'founders'> & { readonly owner: DirectoryOwner };
-
 /** A backup with its manifest, or a node's directory, which has none. */
 type Source = OwnerRecord & { readonly manifest: Manifest | null };
 
@@ -280,9 +275,8 @@ async function storeBackup(
   await storeState(clock, disk, to, state);
   await to.remove(markName);
   await storeBoot(to, { ...owner, ...nobody }, { ...noBoot, founders });
-  const content = contentOf(state, founders);
-  await storeManifest(to, content);
-  return content;
+  await storeManifest(to, contentOf(state, founders));
+  return contentOf(state, founders);
 }
 
 /**

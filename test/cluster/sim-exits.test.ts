@@ -137,10 +137,10 @@ describe('a flipped bit', () => {
     await drive(async () => {
       await live();
       await disks.flipBit('rot', 'n1', 0.5, 1);
-      // The process is paused while it reads the boot count, the earlier starts and the log, which takes about three seconds.
+      // The process is paused while it reads the log, which is the last of six reads of a second each.
       await disks.impair('slow', 'n1', { ...slow, operations: ['read'], extra: { kind: 'constant', ns: 1e9 } });
       const starting = starts();
-      await pass(2500);
+      await pass(5500);
       host.pause();
       await pass(1000);
       await disks.mend('rot');

@@ -85,8 +85,8 @@ it('stop ends although the disk hangs, and the directory stays locked until the 
     });
     expect(world.clock.nowNs() / 1e6 - startedMs).toBeLessThan(5000);
     expect(await lost).toBe('stopped false');
-    first.disk.mend('hang');
     await expect(first.make().start()).rejects.toMatchObject({ code: 'directory-in-use' });
+    first.disk.mend('hang');
     await sleep(30_000);
     const again = first.make();
     await again.start();

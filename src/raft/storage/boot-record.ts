@@ -169,11 +169,11 @@ function checkOwner(directory: string, found: DirectoryOwner, { id, clusterId }:
  * was lost, or a backup or recovery was interrupted.
  */
 async function beginLog(directory: Directory, names: readonly string[]): Promise<void> {
-  if (snapshotIndices(names).length > 0)
-    throw bootFile.damaged(directory.pathOf('boot'), 0, 'is missing beside a snapshot');
+  const missingBeside = (what: string) => bootFile.damaged(directory.pathOf('boot'), 0, `is missing beside ${what}`);
+  if (snapshotIndices(names).length > 0) throw missingBeside('a snapshot');
   if (segmentNumbers(names).length > 0) {
     const { lastGroup } = await readLog(directory, names);
-    if (lastGroup !== 0) throw bootFile.damaged(directory.pathOf('boot'), 0, 'is missing beside a log');
+    if (lastGroup !== 0) throw missingBeside('a log');
     return;
   }
   const { file } = await makeSegment(directory, 1);

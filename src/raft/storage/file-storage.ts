@@ -8,7 +8,7 @@ import type { Write } from '../protocol/events.ts';
 import type { Configuration, Entry, SnapshotMeta } from '../protocol/messages.ts';
 import { type Boot, countBoot, type DirectoryOwner, refuseBackup, storeCluster } from './boot-record.ts';
 import { type Directory, directoryAt } from './directory.ts';
-import { checkMark, DurableMark, markName, readMark } from './durable-mark.ts';
+import { checkMark, type DurableMark, openMark, readMark } from './durable-mark.ts';
 import { logFile } from './file-format.ts';
 import { type LogReplay, newestRun, readLog, resumeLog } from './log-replay.ts';
 import { type OpenedLog, SegmentedLog } from './segmented-log.ts';
@@ -108,7 +108,6 @@ export class FileStorage implements Storage {
     assert(!this.#closed, 'storage is closed once');
     this.#closed = true;
     this.#log?.stop();
-    this.#mark?.stop();
     this.#work.whenIdle(() => {
       this.#shut().then(
         () => done(success(undefined)),
@@ -154,10 +153,9 @@ export class FileStorage implements Storage {
     const { names, snapshot, replay, entries } = await readStored(directory, this.#snapshots);
     await directory.sync();
     for (const name of leftovers(names)) await directory.remove(name);
-    const mark = new DurableMark(this.#clock, await directory.open(markName), this.#work);
-    this.#mark = mark;
+    this.#mark = await openMark(this.#clock, directory);
     const resumed = await resumeLog(directory, replay);
-    await this.#startLog(events, { replay, resumed, mark }, entries === 'stale' ? snapshot : null);
+    await this.#startLog(events, { replay, resumed, mark: this.#mark }, entries === 'stale' ? snapshot : null);
     await this.#deleteReplaced();
     const { term, votedFor } = replay.image;
     const tornBytes = replay.segments.reduce((sum, segment) => sum + segment.tornBytes, 0);

@@ -20,15 +20,10 @@ export interface Manifest {
   readonly files: readonly FileSummary[];
 }
 
-const fileSummaries = list(record<FileSummary>((take) => ({ name: take(text), bytes: take(u53), sha256: take(text) })));
-const manifest = record<Manifest>((take) => ({
-  lastTerm: take(u53),
-  lastIndex: take(u53),
-  files: take(fileSummaries),
-}));
-const manifestFile: FileKind = { magic: 'RAFTBACK', version: 1, damaged: (path, _, what) => corruptBackup(path, what) };
-
 const readBytes = 1024 * 1024;
+const summaries = list(record<FileSummary>((take) => ({ name: take(text), bytes: take(u53), sha256: take(text) })));
+const manifest = record<Manifest>((take) => ({ lastTerm: take(u53), lastIndex: take(u53), files: take(summaries) }));
+const manifestFile: FileKind = { magic: 'RAFTBACK', version: 1, damaged: (path, _, what) => corruptBackup(path, what) };
 
 export function corruptBackup(path: string, what: string): ChaosError {
   return new ChaosError('corrupt-backup', `${path} ${what}`, {
@@ -68,14 +63,12 @@ async function summarize(directory: Directory, name: string): Promise<FileSummar
   const file = await directory.open(name, 'read');
   const hash = createHash('sha256');
   let bytes = 0;
-  await file.orClosed(async () => {
-    for (let isLast = false; !isLast; ) {
-      const chunk = await file.read(bytes, readBytes);
-      hash.update(chunk);
-      bytes += chunk.length;
-      isLast = chunk.length < readBytes;
-    }
-  });
+  for (let isLast = false; !isLast; ) {
+    const chunk = await file.orClosed(() => file.read(bytes, readBytes));
+    hash.update(chunk);
+    bytes += chunk.length;
+    isLast = chunk.length < readBytes;
+  }
   await file.close();
   return { name, bytes, sha256: hash.digest('hex') };
 }

@@ -1,5 +1,6 @@
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { ChaosError } from '../../base/errors.ts';
+import { descriptorRemedies } from '../errors.ts';
 import type { NoticeCode } from '../notices.ts';
 import { outageMs } from './limits.ts';
 
@@ -31,6 +32,8 @@ const reasons: Readonly<Record<string, Reason>> = {
   EAI_AGAIN: { why: 'the name servers do not answer', remedy: lookUp },
   EHOSTUNREACH: { why: 'no way leads to that host', remedy: path },
   ENETUNREACH: { why: 'no way leads to that network', remedy: path },
+  EMFILE: { why: 'this process has no free file descriptor', remedy: descriptorRemedies.EMFILE },
+  ENFILE: { why: 'this machine has no free file descriptor', remedy: descriptorRemedies.ENFILE },
 };
 
 /**

@@ -316,7 +316,7 @@ export class PeerTransport implements Transport {
   #remembered(what: string, then: () => void = () => {}): Callback<void> {
     return (outcome) => {
       if (outcome.ok) then();
-      else this.#notices.notice(`cannot remember ${what}: ${outcome.error.message}`, 'failed-disk');
+      else if (!this.#stopped) this.#notices.notice(`cannot remember ${what}: ${outcome.error.message}`, 'failed-disk');
     };
   }
 
