@@ -82,7 +82,7 @@ const causes: Readonly<Record<StepKind, (cluster: SimCluster) => Promise<unknown
 };
 
 it.each(stepKinds)('a step of the kind %s also shows in the statuses of nodes that are not watched', async (kind) => {
-  const options = completeOptions({ backend: 'sim', nodeCount: 3, snapshotEvery: 10 }, 4);
+  const options = completeOptions({ backend: 'sim', nodeCount: 3, snapshotEvery: 10 }, 5);
   const cluster = createSimulation(options, { traced: false });
   const unwatched = withParts(cluster, { onStep: null });
   const run = async () => {

@@ -71,7 +71,7 @@ describe('the mark', () => {
     const work = async () => {
       await life.open();
       for (let write = 1; write <= 1000; write++) await life.commit(appending(write, message(1)));
-      await (end === 'close' ? life.close() : sleep(clock, 21));
+      await (end === 'close' ? life.close() : sleep(clock, 51));
     };
     await world.clock.drive(work());
     expect(markWrites).toBeLessThan(110);

@@ -11,7 +11,7 @@ import { segmentNameOf } from './segments.ts';
 export const markName = 'durable';
 
 /** The rate limit of the mark: a burst of `maxBurst` writes, then one per `intervalMs`. One write per group would slow down a busy log. */
-const intervalMs = 20;
+const intervalMs = 50;
 const maxBurst = 100;
 
 export type DurableMark = Awaited<ReturnType<typeof openMark>>;
