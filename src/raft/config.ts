@@ -150,7 +150,8 @@ export interface StreamedStateMachine<Result = unknown> {
   restoreFrom(pieces: AsyncIterable<Uint8Array>, position: number): Promise<void>;
   /**
    * For a state machine with its own on-disk storage, returns the position of the last stored message, or 0 if there is none. Called at startup;
-   * messages up to that position are not reapplied. The node stops with `other-cluster` if the cluster has fewer messages or a different log.
+   * messages up to that position are not reapplied. The node stops with `other-cluster` if the cluster has fewer messages or a different log. Until
+   * that is checked, no other method is called, and reads and broadcasts wait.
    */
   storedPosition?(): number | StoredPosition;
 }

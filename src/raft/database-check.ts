@@ -1,33 +1,94 @@
 import { type Clock, sleep } from '../base/clock.ts';
+import type { Application } from './application-queue.ts';
 import type { StoredPosition } from './config.ts';
 import { otherCluster, RaftError } from './errors.ts';
-import type { MemberPort } from './local-member.ts';
-
-/** The delay before retrying the query for the cluster's committed message count, in milliseconds. */
-const retryMs = 1000;
+import type { Effect, Event } from './protocol/events.ts';
+import { leaderOf, type State } from './protocol/state.ts';
+import { Waiters } from './waiters.ts';
+import type { Place } from './waiting-requests.ts';
 
 /**
- * Checks that the application's database belongs to this cluster and is not ahead of it. Retries until the cluster answers. Returns an error on a
- * mismatch, and null if there is none or the node stops first.
- *
- * A node skips messages up to the database's stored position. If the database were at 100 and the cluster at 90, the next 10 messages would silently
- * never reach the database.
+ * Checks the application's stored position against the cluster before its database is used:
+ * - The `logId` is compared as soon as this node knows the cluster's, which is before the first message is delivered.
+ * - The position is confirmed once this node has committed that many messages, and refuted by a read that finds fewer. Messages up to it are skipped
+ *   anyway, so deliveries need not wait for this.
  */
-export async function databaseMismatch(
-  clock: Clock,
-  member: Pick<MemberPort, 'read' | 'status'>,
-  { position, logId }: StoredPosition,
-  timeoutMs: number,
-): Promise<RaftError | null> {
+export class DatabaseCheck {
+  readonly #stored: StoredPosition;
+  readonly #waiters: Waiters;
+  /** The request ids of the reads made before the check has passed. */
+  readonly #reads = new Set<number>();
+  #isLogChecked: boolean;
+  #committedPosition = 0;
+
+  constructor(clock: Clock, stored: StoredPosition) {
+    this.#stored = stored;
+    this.#waiters = new Waiters(clock);
+    this.#isLogChecked = stored.logId === null;
+  }
+
+  get hasPassed(): boolean {
+    return this.#isLogChecked && this.#committedPosition >= this.#stored.position;
+  }
+
+  /** Call before the effects of each step are performed. Throws `other-cluster` if the step shows that the database does not match. */
+  stepped(state: State, events: readonly Event[], effects: readonly Effect[], logId: number | null): void {
+    const { logId: storedLogId, position } = this.#stored;
+    if (storedLogId !== null && logId !== null && storedLogId !== logId)
+      throw otherCluster('its log has another `logId`');
+    if (this.hasPassed) return;
+    for (const event of events) if (event.type === 'read') this.#reads.add(event.requestId);
+    for (const effect of effects) {
+      const isRead = effect.type === 'answer' && this.#reads.delete(effect.requestId);
+      const error = isRead && effect.answer.ok ? aheadError(position, effect.answer) : null;
+      if (error !== null) throw error;
+    }
+    this.#committedPosition = state.applied.position;
+    // A leader may be unable to report the id, as in version 1 of the protocol. Waiting for it would block the node forever.
+    if (this.#isLogChecked || (logId === null && (leaderOf(state) === null || state.commitIndex === 0))) return;
+    this.#isLogChecked = true;
+    this.#waiters.check();
+  }
+
+  /** Returns the application with its snapshots and restores held back until they are safe. */
+  guard(application: Application): Application {
+    const { restoreFrom } = application;
+    // Only a state machine with `restoreFrom` has a stored position.
+    if (this.hasPassed || restoreFrom === undefined) return application;
+    return {
+      deliver: (deliveries, isOver) => application.deliver(deliveries, isOver),
+      // Until the node has caught up with the database, a snapshot would hold a later state than its position claims.
+      snapshot: () => (this.hasPassed ? application.snapshot() : null),
+      restore: (data, position) => application.restore(data, position),
+      restoreFrom: async (pieces, position) => {
+        // The node's own snapshot is restored at startup, before the first step.
+        if (!this.#isLogChecked) await this.#waiters.until(() => this.#isLogChecked || null);
+        await restoreFrom(pieces, position);
+      },
+    };
+  }
+}
+
+/**
+ * Returns `other-cluster` if `position` is ahead of the result of a linearizable read. With a database at 100 and the cluster at 90, the next 10
+ * messages would silently never reach the database.
+ */
+export function aheadError(position: number, read: Place): RaftError | null {
+  return read.position >= position
+    ? null
+    : otherCluster(`it has ${position} messages, and the cluster ${read.position}`);
+}
+
+/** The delay after a failed read, in milliseconds. A read waits for a leader by itself, but fails at once on a removed node. */
+const retryMs = 1000;
+
+/** Retries `read` until it succeeds. Resolves to null if the node stops first. */
+export async function readEventually(clock: Clock, read: () => Promise<Place>): Promise<Place | null> {
   for (;;) {
     try {
-      const { position: committed } = await member.read(timeoutMs);
-      const known = member.status().logId;
-      if (logId !== null && known !== null && logId !== known) return otherCluster('its log has another `logId`');
-      return committed >= position ? null : otherCluster(`it has ${position} messages, and the cluster ${committed}`);
+      return await read();
     } catch (error) {
       if (!(error instanceof RaftError) || error.code === 'stopped') return null;
-      // The read failed, usually because there is no leader yet. Wait, then try again.
       await sleep(clock, retryMs);
     }
   }

@@ -232,8 +232,9 @@ export class RaftDriver {
       const { state, effects } = this.#step(before, events);
       this.#state = state;
       this.#backoff?.stepped(state, events);
-      this.#events.trace?.stepped(before, state, events, effects);
+      // The log id must be known to the observers of the step that delivers the first message.
       if (!this.#hasLog && state.commitIndex > 0) this.#joinLog(state);
+      this.#events.trace?.stepped(before, state, events, effects);
       this.#effects.take(effects);
       // If the step committed a membership change, disconnect the removed members. Their responses have already been sent.
       if (state.configurations.length < before.configurations.length) this.#keepPeers(state);

@@ -56,13 +56,10 @@ export class LocalApplication<Result> implements Application {
     return this.deliveries.position;
   }
 
-  get stored(): StoredPosition {
-    return this.#stored;
-  }
-
   /** Reads the position that the state machine has persisted in its own storage. Called at startup, before any other method. */
-  begin(): void {
+  begin(): StoredPosition {
     this.#stored = this.#machine?.storedPosition() ?? this.#stored;
+    return this.#stored;
   }
 
   deliver(deliveries: readonly Delivery[], isOver: () => boolean): number {
@@ -85,10 +82,7 @@ export class LocalApplication<Result> implements Application {
     return count;
   }
 
-  snapshot(): Uint8Array | AsyncIterable<Uint8Array> | null {
-    // After a restart, the state machine's own storage may already contain messages that this node has not delivered again yet. A snapshot would then
-    // hold a later state than its position claims, so none is taken.
-    if (this.position < this.#stored.position) return null;
+  snapshot(): Uint8Array | AsyncIterable<Uint8Array> {
     return this.#machine?.snapshot(this.position) ?? this.#emptyOnceTrimmed(this.position);
   }
 
@@ -123,15 +117,17 @@ export class LocalApplication<Result> implements Application {
 
   /** Resolves once the message at `position` has been applied on this node or is covered by a restored snapshot. */
   async applied(position: number, timeoutMs: number): Promise<void> {
+    // The caller goes on to read the database, which may be ahead of the cluster until this node has caught up with it.
+    const needed = Math.max(position, this.#stored.position);
     const look = () => {
-      if (position <= this.position) return true;
+      if (needed <= this.position) return true;
       if (this.#ended !== null) throw this.#ended;
       return null;
     };
     const late = () => {
       const within = `within ${Math.round(timeoutMs)} ms`;
       const reached = `the last one that it has applied is ${this.position}`;
-      throw new RaftError('timeout', `this node has not applied message ${position} ${within}: ${reached}`, true);
+      throw new RaftError('timeout', `this node has not applied message ${needed} ${within}: ${reached}`, true);
     };
     await this.#waiters.until(look, { timeoutMs, late });
   }

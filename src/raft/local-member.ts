@@ -1,10 +1,11 @@
-import { promised } from '../base/clock.ts';
+import { nowMs, promised } from '../base/clock.ts';
 import { asChaosError, ChaosError, type Outcome } from '../base/errors.ts';
 import type { TlsNetwork, TlsOptions } from '../base/network.ts';
 import type { Application } from './application-queue.ts';
 import { Certificates } from './certificates.ts';
-import type { LeaderChange } from './config.ts';
+import type { LeaderChange, StoredPosition } from './config.ts';
 import type { CheckedConfig } from './config-checks.ts';
+import { DatabaseCheck, readEventually } from './database-check.ts';
 import { withDescriptorRetry } from './descriptor-retry.ts';
 import { DiskWatch } from './disk-watch.ts';
 import type { RaftDriver } from './driver.ts';
@@ -29,8 +30,8 @@ import type { Place } from './waiting-requests.ts';
  * loop or in a separate thread.
  */
 export interface MemberPort {
-  /** Starts the node. Calls `begin` just before reading the node's directory. */
-  start(begin: () => void): Promise<void>;
+  /** Starts the node. Calls `begin`, which returns the application's stored position, just before reading the node's directory. */
+  start(begin: () => StoredPosition): Promise<void>;
   /** Throws `stopped` if the node is not running. */
   running(): void;
   /** Sends a request to the leader. If there is no leader, retries until the request's timeout expires. See `retried` for the retry rules. */
@@ -46,8 +47,6 @@ export interface MemberPort {
   metrics(): MemberMetrics;
   /** Checks the certificates and switches to new ones, if any. See `Certificates.keep`. */
   keepCertificates(read: Outcome<TlsOptions>): void;
-  /** Stops the node because its application cannot continue. */
-  fail(error: ChaosError): void;
   stop(handOver: boolean): Promise<void>;
 }
 
@@ -81,6 +80,7 @@ export class LocalMember implements MemberPort {
   readonly #meter = new Meter();
   readonly #requests: Requests;
   readonly #certificates: Certificates | null;
+  #database: DatabaseCheck | null = null;
   #driver: RaftDriver | null = null;
   #transport: PeerTransport | null = null;
   #boot = 0;
@@ -119,7 +119,7 @@ export class LocalMember implements MemberPort {
     });
   }
 
-  async start(begin: () => void): Promise<void> {
+  async start(begin: () => StoredPosition): Promise<void> {
     if (this.#starting !== null || this.#stopped) throw startedTwice();
     this.#starting = this.#start(begin);
     try {
@@ -130,14 +130,15 @@ export class LocalMember implements MemberPort {
     }
   }
 
-  async #start(begin: () => void): Promise<void> {
+  async #start(begin: () => StoredPosition): Promise<void> {
     const { clock } = this.#ports;
-    begin();
+    const database = new DatabaseCheck(clock, begin());
+    this.#database = database;
     const { driver, boot, founders, transport } = await assembleMember(
       this.#settings,
       this.#directory,
       this.#ports,
-      this.#application,
+      database.guard(this.#application),
       (boot) => this.#driverEvents(this.#ports.trace?.(boot)),
     );
     this.#driver = driver;
@@ -151,6 +152,8 @@ export class LocalMember implements MemberPort {
           ? null
           : differenceOfMembers(configuredMembers(this.#settings), founders, latestConfiguration(state));
       if (difference !== null) this.#events.noticed(difference, 'other-members', 1);
+      // A database that is ahead must stop the node even if the application never reads.
+      if (!database.hasPassed) void readEventually(clock, () => this.read(this.#settings.requestTimeoutMs));
       return;
     }
     await promised<void>(clock, (done) => driver.stop(done));
@@ -158,7 +161,19 @@ export class LocalMember implements MemberPort {
   }
 
   ask(request: Request, options: RequestOptions): Promise<Place> {
-    return this.#requests.ask(request, options);
+    const mustWait = request.type === 'broadcast' && this.#database?.hasPassed === false;
+    return mustWait ? this.#askAfterCheck(request, options) : this.#requests.ask(request, options);
+  }
+
+  /** Messages sent before the check could let the cluster catch up with a database that is ahead, and would then be skipped. */
+  async #askAfterCheck(request: Request, options: RequestOptions): Promise<Place> {
+    const { clock } = this.#ports;
+    const endMs = nowMs(clock) + options.timeoutMs;
+    await this.read(options.timeoutMs).catch(({ code, message, remedy, cause }: RaftError) => {
+      // The error is definite, because the message has not been sent.
+      throw new RaftError(code, message, true, { remedy, cause });
+    });
+    return await this.#requests.ask(request, { ...options, timeoutMs: Math.max(0, endMs - nowMs(clock)) });
   }
 
   read(timeoutMs: number): Promise<Place> {
@@ -171,10 +186,6 @@ export class LocalMember implements MemberPort {
       state: () => this.#state(),
       snapshotPieces: (index) => this.#running().snapshotPieces(index),
     });
-  }
-
-  fail(error: ChaosError): void {
-    this.#driver?.fail(error);
   }
 
   async transferLeadership(to: NodeId, timeoutMs: number): Promise<void> {
@@ -309,6 +320,7 @@ export class LocalMember implements MemberPort {
           this.#requests.stepped(before, after);
           if (hasOtherLeader(before, after)) this.#events.leaderChanged({ term: after.term, leader: leaderOf(after) });
           trace?.stepped(before, after, events, effects);
+          this.#database?.stepped(after, events, effects, this.#transport?.logId ?? null);
         },
         message: (event, from, to, message, id) => {
           this.#meter.message(event);

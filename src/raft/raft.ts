@@ -3,7 +3,7 @@ import { asChaosError, failure, type Outcome, success } from '../base/errors.ts'
 import type { TlsOptions } from '../base/network.ts';
 import { callbacksOf } from './callbacks.ts';
 import { certificatesEveryMs } from './certificates.ts';
-import type { Membership, RaftConfig, StopOptions, StoredPosition } from './config.ts';
+import type { Membership, RaftConfig, StopOptions } from './config.ts';
 import {
   type CheckedConfig,
   checkedConfig,
@@ -17,7 +17,7 @@ import {
   checkStopOptions,
   checkTimeout,
 } from './config-checks.ts';
-import { databaseMismatch } from './database-check.ts';
+import { aheadError, readEventually } from './database-check.ts';
 import type { DeliveredMessage } from './deliveries.ts';
 import { RaftError } from './errors.ts';
 import { type Leadership, LeaderWork } from './leadership.ts';
@@ -88,16 +88,12 @@ export class Raft<Result = unknown> {
         : new LocalMember(this.#settings, world, this.#application, events);
   }
 
-  /** Reads the directory and joins the cluster. Rejects with a ChaosError if the node cannot start. */
+  /** Reads the directory and joins the cluster, without waiting for a quorum. Rejects with a ChaosError if the node cannot start. */
   async start(): Promise<void> {
     await this.#member.start(() => {
-      this.#application.begin();
+      const stored = this.#application.begin();
       if (this.#readTls !== null) this.#keepCertificates(this.#readTls);
-    });
-    const { stored } = this.#application;
-    if (stored.position === 0) return;
-    void this.#mismatch(stored).then((error) => {
-      if (error !== null) this.#member.fail(error);
+      return stored;
     });
   }
 
@@ -185,15 +181,12 @@ export class Raft<Result = unknown> {
     const { signal = null } = options;
     if (from <= this.#application.position + 1) return this.#application.deliveries.from(from, signal);
     const ahead = new AbortController();
-    void this.#mismatch({ position: from - 1, logId: null }).then((error) => {
+    void readEventually(this.#clock, () => this.#member.read(this.#settings.requestTimeoutMs)).then((read) => {
+      const error = read === null ? null : aheadError(from - 1, read);
       if (error !== null) ahead.abort(error);
     });
     const either = signal === null ? ahead.signal : AbortSignal.any([signal, ahead.signal]);
     return this.#application.deliveries.from(from, either);
-  }
-
-  #mismatch(stored: StoredPosition): Promise<RaftError | null> {
-    return databaseMismatch(this.#clock, this.#member, stored, this.#settings.requestTimeoutMs);
   }
 
   /**

@@ -28,7 +28,7 @@ const viewEveryMs = 20;
 const longestSleepMs = 5000;
 
 const port = present(parentPort, 'this module runs in a thread');
-const { settings, storedPosition } = workerData as MemberThreadData;
+const { settings, stored } = workerData as MemberThreadData;
 // Flush only after all microtasks in this event loop turn have run, because they may add more items.
 const outbox = new Outbox<ToApplication>(port, (flush) => queueMicrotask(() => process.nextTick(flush)));
 const streams = new PieceStreams(outbox);
@@ -63,10 +63,7 @@ class RemoteApplication implements Application {
   }
 
   /** Requests a snapshot from the application. The snapshot covers exactly the messages delivered so far. */
-  snapshot(): AsyncIterable<Uint8Array> | null {
-    // No snapshot is possible yet. The state machine was loaded from its own disk and already includes messages up to `storedPosition`. A snapshot
-    // would be labelled with the current, lower position, but contain those later messages.
-    if (this.#position < storedPosition) return null;
+  snapshot(): AsyncIterable<Uint8Array> {
     const stream = ++lastStream;
     outbox.add({ type: 'snapshot', stream });
     return streams.take(stream);
@@ -93,10 +90,7 @@ class RemoteApplication implements Application {
 }
 
 let viewTimer: NodeJS.Timeout | null = null;
-/**
- * Whether the last status sent to the application thread included the cluster's log id. Until one has, a fresh status is sent ahead of every answer.
- * The application needs the id as soon as its first read completes, to check that its database belongs to this cluster.
- */
+/** Whether the application thread knows the log id. It must before its first `apply`, which may store the id in its database. */
 let hasShownLogId = false;
 
 function show(): void {
@@ -112,7 +106,8 @@ function stepped(before: State, after: State): void {
   const isOther =
     leaderOf(before) !== leaderOf(after) ||
     before.role.name !== after.role.name ||
-    before.configurations !== after.configurations;
+    before.configurations !== after.configurations ||
+    (!hasShownLogId && before.commitIndex !== after.commitIndex);
   if (isOther) show();
   else viewTimer ??= setTimeout(show, viewEveryMs);
 }
@@ -143,7 +138,6 @@ function answer(call: number, asked: Promise<Place>): void {
   asked.then(
     ({ index, position }) => {
       application.answered(position);
-      if (!hasShownLogId) show();
       const { last } = outbox;
       if (last?.type !== 'placed') {
         outbox.add({ type: 'placed', calls: [call], places: [index, position] });
@@ -163,7 +157,7 @@ function call({ call, method, parameters }: ToMember & { readonly type: 'call' }
   }
   const carriedOut =
     method === 'start'
-      ? member.start(() => {})
+      ? member.start(() => stored)
       : (member[method] as (...all: readonly unknown[]) => Promise<unknown>)(...parameters);
   carriedOut.then(
     (result) => {

@@ -1,5 +1,5 @@
 import type { TlsOptions } from '../../base/network.ts';
-import type { LeaderChange } from '../config.ts';
+import type { LeaderChange, StoredPosition } from '../config.ts';
 import type { CheckedConfig } from '../config-checks.ts';
 import type { MemberPort } from '../local-member.ts';
 import type { MemberMetrics } from '../metrics.ts';
@@ -10,8 +10,7 @@ import type { PieceMessage } from './pieces.ts';
 /** The startup data for a member thread. */
 export interface MemberThreadData {
   readonly settings: CheckedConfig;
-  /** The position of the last message that the state machine has persisted to its own disk; 0 if there is none. */
-  readonly storedPosition: number;
+  readonly stored: StoredPosition;
 }
 
 /** The names of the member's methods that return a promise. */

@@ -1,11 +1,11 @@
 import { Worker } from 'node:worker_threads';
-import { present } from '../../base/assert.ts';
 import { joined } from '../../base/bytes.ts';
 import { type Clock, nowMs } from '../../base/clock.ts';
 import { asChaosError, ChaosError, type Outcome } from '../../base/errors.ts';
 import type { TlsOptions } from '../../base/network.ts';
 import { builtModule } from '../../base/real/built-module.ts';
 import { ApplicationQueue } from '../application-queue.ts';
+import type { StoredPosition } from '../config.ts';
 import type { CheckedConfig } from '../config-checks.ts';
 import { brokenInvariant, type RaftError, stoppedError } from '../errors.ts';
 import type { LocalApplication } from '../local-application.ts';
@@ -67,12 +67,10 @@ export class ThreadedMember implements MemberPort {
     this.#streams = new PieceStreams(this.#outbox);
   }
 
-  async start(begin: () => void): Promise<void> {
+  async start(begin: () => StoredPosition): Promise<void> {
     if (this.#thread !== null || this.#ended !== null) throw startedTwice();
     try {
-      begin();
-      const { position } = this.#application.stored;
-      this.#thread = this.#newThread({ settings: this.#settings, storedPosition: position });
+      this.#thread = this.#newThread({ settings: this.#settings, stored: begin() });
       await this.#call('start', []);
     } catch (error) {
       this.#end(stoppedError(asChaosError(error, 'start'), true));
@@ -157,9 +155,9 @@ export class ThreadedMember implements MemberPort {
     thread.on('message', (messages: readonly ToApplication[]) => {
       for (const message of messages) this.#take(message);
     });
-    thread.on('error', (error) => this.fail(brokenThread(error)));
+    thread.on('error', (error) => this.#fail(brokenThread(error)));
     thread.on('exit', () => {
-      this.fail(brokenThread(new Error('it has ended by itself')));
+      this.#fail(brokenThread(new Error('it has ended by itself')));
       this.#refuseAll(stoppedError(null, false));
       this.#thread = null;
     });
@@ -225,7 +223,7 @@ export class ThreadedMember implements MemberPort {
   }
 
   #offerSnapshot(stream: number): void {
-    const state = present(this.#application.snapshot(), 'the thread knows whether a snapshot is possible');
+    const state = this.#application.snapshot();
     this.#streams.offer(stream, state instanceof Uint8Array ? whole(state) : state);
   }
 
@@ -239,7 +237,7 @@ export class ThreadedMember implements MemberPort {
     const source = {
       pieces,
       readWhole: (done: (data: Uint8Array) => void) =>
-        void readWhole().then(done, (error: unknown) => this.fail(asChaosError(error, 'reading a snapshot'))),
+        void readWhole().then(done, (error: unknown) => this.#fail(asChaosError(error, 'reading a snapshot'))),
     };
     this.#received = position;
     this.#guarded(() => this.#queue.restore(position, source, () => this.#outbox.add({ type: 'restored', stream })));
@@ -300,11 +298,11 @@ export class ThreadedMember implements MemberPort {
     try {
       act();
     } catch (error) {
-      this.fail(error instanceof ChaosError ? error : brokenInvariant(error));
+      this.#fail(error instanceof ChaosError ? error : brokenInvariant(error));
     }
   }
 
-  fail(error: ChaosError): void {
+  #fail(error: ChaosError): void {
     if (this.#ended !== null) return;
     this.#end(stoppedError(error, true));
     this.#refuseAll(stoppedError(error, false));

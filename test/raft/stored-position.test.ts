@@ -1,0 +1,143 @@
+import { describe, expect, it } from 'vitest';
+import { sleep } from '../../src/base/clock.ts';
+import type { ChaosError, Raft, RaftConfig, StoredPosition, StreamedStateMachine } from '../../src/raft/index.ts';
+import { at, type Nodes, scenario } from './nodes.ts';
+import { bytes, configs, eventually, node, recorder, started } from './rafts.ts';
+
+/** An application with its own database, which records every use of it and every failure of its node. */
+function database(stored: number | StoredPosition) {
+  const uses: string[] = [];
+  const failures: string[] = [];
+  const stateMachine: StreamedStateMachine = {
+    storedPosition: () => stored,
+    apply: ({ position }) => void uses.push(`apply ${position}`),
+    snapshot: () => {
+      uses.push('snapshot');
+      return (async function* () {})();
+    },
+    restoreFrom: async (_, position) => void uses.push(`restore ${position}`),
+  };
+  return { uses, failures, config: { stateMachine, onFailure: ({ code }: ChaosError) => void failures.push(code) } };
+}
+
+/** Makes every call that lets the application use its database. Resolves to their outcomes. */
+function calls(raft: Raft, backupPath: string, uses: string[]): Promise<string[]> {
+  void raft.whileLeading(async () => void uses.push('whileLeading'));
+  const all = [
+    raft.read(),
+    raft.applied(1),
+    raft.backup(backupPath),
+    raft.apply(bytes('a')),
+    raft.broadcast(bytes('b')),
+  ];
+  return Promise.all(all.map((call) => call.then(String, ({ code, cause }) => `${code}: ${cause?.code}`)));
+}
+
+const refused = Array(5).fill('stopped: other-cluster');
+const compaction = { snapshotEvery: 4, keptEntries: 0 };
+const mismatches: [string, number | StoredPosition][] = [
+  ['of another log', { position: 2, logId: 7 }],
+  ['of another log at position 0', { position: 0, logId: 7 }],
+  ['one message ahead', 11],
+];
+
+async function fill(raft: Raft): Promise<void> {
+  for (let count = 0; count < 10; count++) await raft.broadcast(bytes('m'));
+}
+
+describe.each(mismatches)('a database %s', (_, stored) => {
+  async function expectRefusals(
+    nodes: Nodes,
+    peers: Record<string, string>,
+    more: Partial<RaftConfig>,
+    add = async () => {},
+  ) {
+    for (const start of [1, 2, 3]) {
+      const { uses, failures, config } = database(stored);
+      const outcomes = calls(await nodes.start('n3', peers, { ...more, ...config }), `backup ${start}`, uses);
+      if (start === 1) await add();
+      expect({ outcomes: await outcomes, uses, failures }).toEqual({
+        outcomes: refused,
+        uses: [],
+        failures: ['other-cluster'],
+      });
+      await nodes.stop('n3');
+    }
+  }
+
+  for (const [source, more] of [
+    ['log', { compaction: null }],
+    ['snapshot', { compaction }],
+  ] as const) {
+    const withMachine = () => ({ ...more, stateMachine: recorder().machine });
+
+    scenario(`is never used by a founding member that gets the leader's ${source}`, async (nodes) => {
+      const peers = at('n1', 'n2', 'n3');
+      const [n1] = await Promise.all([
+        nodes.start('n1', peers, withMachine()),
+        nodes.start('n2', peers, withMachine()),
+      ]);
+      await fill(n1);
+      await expectRefusals(nodes, peers, more);
+      expect(await n1.read()).toBe(10);
+    });
+
+    scenario(`is never used by a joining node that gets the leader's ${source}`, async (nodes) => {
+      const n1 = await nodes.start('n1', at('n1'), withMachine());
+      await fill(n1);
+      const add = () => n1.changeMembership({ voters: at('n1'), learners: at('n3') });
+      await expectRefusals(nodes, at('n1', 'n3'), { ...more, join: true }, add);
+    });
+
+    it(`is never used by a single node that has its own ${source}`, async () => {
+      const [own] = (await configs(1, () => more)) as [RaftConfig];
+      const [before] = (await started([{ ...own, ...withMachine() }])) as [Raft];
+      await fill(before);
+      await eventually(() => source === 'log' || before.status().snapshotIndex > 0);
+      await before.stop();
+      for (const start of [1, 2]) {
+        const { uses, failures, config } = database(stored);
+        const [raft] = (await started([{ ...own, ...config }])) as [Raft];
+        expect(await calls(raft, `${own.path}-backup-${start}`, uses)).toEqual(refused);
+        await raft.stop();
+        expect({ uses, failures }).toEqual({ uses: [], failures: ['other-cluster'] });
+      }
+    });
+  }
+});
+
+describe('a matching database', () => {
+  scenario('lets its node start without a quorum, and is used as soon as there is a leader', async (nodes) => {
+    const peers = at('n1', 'n2');
+    const [before] = (await nodes.startAll(peers)) as [Raft];
+    await fill(before);
+    const { logId } = before.status();
+    await nodes.stop('n1', 'n2');
+    const { uses, failures, config } = database({ position: 9, logId });
+    const n1 = await nodes.start('n1', peers, config);
+    await expect(n1.broadcast(bytes('m'), 2000)).rejects.toMatchObject({ code: 'no-leader', definite: true });
+    // The background read times out after 10 s, so the leader is elected during its retry delay.
+    await sleep(nodes.clock, 8000);
+    const applied = n1.apply(bytes('m'));
+    await nodes.start('n2', peers);
+    while (n1.status().leader === null) await sleep(nodes.clock, 10);
+    await n1.applied(11, 100);
+    expect(await applied).toMatchObject({ position: 11 });
+    expect({ uses, failures }).toEqual({ uses: ['apply 10', 'apply 11'], failures: [] });
+  });
+
+  it('can store the log id with its first message', async () => {
+    const all = (await configs(2)) as [RaftConfig, RaftConfig];
+    const [first] = (await started([
+      { ...all[0], peers: { n1: (all[0].peers as Record<string, string>)['n1'] as string } },
+    ])) as [Raft];
+    await first.broadcast(bytes('m'));
+    const logIds: (number | null)[] = [];
+    const stateMachine = { ...database(0).config.stateMachine, apply: () => void logIds.push(second.status().logId) };
+    const second: Raft = node({ ...all[1], join: true, stateMachine });
+    await second.start();
+    await first.changeMembership({ voters: all[0].peers as Record<string, string> });
+    await second.applied(1);
+    expect(logIds).toEqual([first.status().logId]);
+  });
+});
