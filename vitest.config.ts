@@ -41,6 +41,8 @@ const isInPart = (_path: string, place: number): boolean => !isLong || place % p
 const hasLongForm = new RegExp([...Object.keys(longForm), 'support/long', 'checkRandomly'].join('|'));
 const wanted = testsWith(isLong ? hasLongForm : /./);
 const onDocker = testsWith(/needsDocker\(\)/);
+/** Tests of the Raft library on real sockets and disks, which run both with and without `thread`. */
+const inBothModes = testsWith(/await configs\(/).filter((path) => path !== 'test/raft/threaded.test.ts');
 /** Searches of the model checker, and programs whose end is that of their process. */
 const ofModel = wanted.filter((path) => /^test\/(model\/|hosted\/|cli\/model-)/.test(path));
 
@@ -90,6 +92,17 @@ export default defineConfig({
           name: 'local',
           include: wanted.filter((path) => !onDocker.includes(path) && !ofModel.includes(path)).filter(isInPart),
           // A process for each file would take half a second of processor time, which is more than most of them need.
+          isolate: false,
+          maxWorkers: 2,
+          sequence: { groupOrder: 1 },
+        },
+      },
+      {
+        extends: true,
+        test: {
+          name: 'thread',
+          include: wanted.filter((path) => inBothModes.includes(path)).filter(isInPart),
+          env: { RAFT_CHAOS_TEST_THREAD: 'true' },
           isolate: false,
           maxWorkers: 2,
           sequence: { groupOrder: 1 },

@@ -8,6 +8,7 @@ import type { PlannedTest } from '../controller/night/plan.ts';
 import { completeOptions, type GivenOptions, isPlanned, type LoadedSystem } from '../controller/options.ts';
 import { ownMachineFaults, ownSystem } from '../controller/own-system.ts';
 import { drawOptions } from '../controller/swarm/draw.ts';
+import { applications } from '../node/options.ts';
 import { canBeSimulated } from '../system/definition.ts';
 import { workloadsOf } from '../workload/workloads.ts';
 import { flagOf } from './option-values.ts';
@@ -39,6 +40,12 @@ export async function testsOf(command: Command, asked: string | readonly Matrix[
  */
 export const hardForRaft = 'network:fault=reorder,partition:shape=isolate-leader:every=election';
 
+/** Only Docker can run `thread: true`. Each application uses other parts of the library, and frequent snapshots cross the threads. */
+const threadTests: readonly Matrix[] = [
+  { backend: 'docker', thread: true, workload: 'append', application: applications, snapshotEvery: 100 },
+  { backend: 'docker', thread: true, workload: 'register', nemesis: 'pause,membership,transfer' },
+];
+
 /**
  * Returns the default tests: every workload under the default faults, and each fault on its own. Systems that support simulation are also tested in
  * swarms (many simulated runs with random options). The built-in Raft node gets one more swarm, which isolates every new leader and reorders
@@ -53,6 +60,7 @@ function defaultTests(system: LoadedSystem | undefined, backend: string, isDocke
   const inDocker: readonly Matrix[] = [
     { backend: 'docker', workload: workloadsOf(definition).map(({ name }) => name) },
     { backend: 'docker', nemesis: definition.survives ?? faults },
+    ...(system === undefined ? threadTests : []),
   ];
   const isSimulated = canBeSimulated(definition) && backend !== 'docker';
   return [

@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { parseDurationMs, parseDurationRangeUs } from '../base/duration.ts';
 import { noSuchName, UsageError } from '../base/errors.ts';
 import { shellWord } from '../base/shown-text.ts';
@@ -70,6 +70,12 @@ export function addRunOptions(command: Command): Command {
       `how the program of our own node uses the library: ${applications.join(', ')} (default: memory)`,
     )
     .option('--padding <bytes>', 'the most random bytes that our own node adds to a message (default: 0)')
+    .addOption(
+      new Option(
+        '--thread [boolean]',
+        'run the built-in node with `thread: true`; Docker only (default: false)',
+      ).preset('true'),
+    )
     .option('--link-latency <range>', 'latency of simulated links (default: 50us..500us)')
     .option('--sync-latency <range>', 'how long a simulated disk takes to sync (default: 200us..2ms)')
     .option('--read-latency <range>', 'how long a simulated disk takes to read (default: 5us..50us)')
@@ -97,7 +103,7 @@ export async function runOptionsOf(
   say: (line: string) => void,
 ): Promise<GivenOptions> {
   const named = nameAmong('--backend', given.backend, backendNames);
-  const needsContainers = (given.engines ?? given.clientAddresses) !== undefined;
+  const needsContainers = (given.engines ?? given.clientAddresses) !== undefined || given.thread === 'true';
   const possible = needsContainers ? 'docker' : backendOf(modules.system?.definition ?? ownSystem);
   const asked = named === 'auto' ? possible : named;
   complete(givenOptions(given, asked === 'auto' ? 'sim' : asked, modules));
@@ -133,6 +139,7 @@ const readers = {
   limits: (text) => ({ limits: limitsOption(text) }),
   application: (text) => ({ application: nameAmong('--application', text, applications) }),
   padding: (text) => ({ paddingBytes: integerOption('--padding', text, 0, mostPaddingBytes) }),
+  thread: (text) => ({ thread: nameAmong('--thread', text, ['true', 'false']) === 'true' }),
   linkLatency: (text) => ({ linkLatencyUs: parseDurationRangeUs(text, '--link-latency') }),
   syncLatency: (text) => ({ syncLatencyUs: parseDurationRangeUs(text, '--sync-latency') }),
   readLatency: (text) => ({ readLatencyUs: parseDurationRangeUs(text, '--read-latency') }),

@@ -322,7 +322,10 @@ function servicesOf(
 }
 
 /** Throws a UsageError if container options are used with a simulation or a docker-compose project. */
-function assertForContainers({ backend, clientAddresses, engines }: RunOptions, system: SystemDefinition): void {
+function assertForContainers(
+  { backend, clientAddresses, engines, thread }: RunOptions,
+  system: SystemDefinition,
+): void {
   const { image } = system;
   const bad = (found: string, remedy: string) => new UsageError('bad-option', found, { remedy });
   if (backend === 'sim' && (clientAddresses !== 'auto' || engines.length > 0)) {
@@ -330,6 +333,9 @@ function assertForContainers({ backend, clientAddresses, engines }: RunOptions, 
       '--client-addresses and --engines: a simulation has no containers',
       `Leave them out.${orBackend('docker', system)}`,
     );
+  }
+  if (backend === 'sim' && thread === true) {
+    throw bad('--thread requires --backend docker: threads cannot be simulated', 'Leave out --thread, or use Docker.');
   }
   if (engines.length > 0 && isProject(image)) {
     throw bad(`--engines: the containers of ${image.compose} run already, in one engine`, 'Leave out --engines.');

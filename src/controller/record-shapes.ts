@@ -80,6 +80,7 @@ const runOptions: FieldChecks = {
   paddingBytes: isOptional(isCount),
   compaction: isNullOr(isRecordWith({ snapshotEvery: isPositive, keptEntries: isCount })),
   limits: isRecord,
+  thread: isOptional(isBoolean),
   engines: isListOf(isText),
   clientAddresses: isOneOf(...clientAddressKinds),
   world: isNullOr(isRecordWith({ linkLatencyUs: isRange, syncLatencyUs: isRange, readLatencyUs: isRange })),

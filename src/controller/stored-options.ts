@@ -21,6 +21,7 @@ export function requireRunOptions(stored: RunOptions, path: string): RunOptions 
     timing: isOwn === (timing !== null),
     limits: areLimits(limits),
     paddingBytes: options.paddingBytes <= mostPaddingBytes,
+    thread: options.thread !== true || (isOwn && backend === 'docker'),
     world: (backend === 'sim') === (world !== null),
     script: script === null || backend === 'sim',
   };

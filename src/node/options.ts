@@ -28,6 +28,8 @@ export interface NodeOptions {
   readonly compaction: Compaction | null;
   /** Overrides for the node's default limits, such as the maximum message size. */
   readonly limits: Partial<NodeLimits>;
+  /** Whether the nodes run the Raft library with `thread: true`. Docker only. Omitted if false. */
+  readonly thread?: boolean;
 }
 
 export interface GivenNodeOptions {
@@ -40,6 +42,7 @@ export interface GivenNodeOptions {
   /** The number of log entries between snapshots. Null disables snapshots. */
   readonly snapshotEvery?: number | null;
   readonly limits?: Partial<NodeLimits>;
+  readonly thread?: boolean;
 }
 
 /** Fills in defaults for any options that were not specified. */
@@ -60,7 +63,8 @@ export function completeNodeOptions(given: GivenNodeOptions): NodeOptions {
     heartbeatIntervalMs: heartbeatIntervalMs ?? defaultTiming.heartbeatIntervalMs,
     ...(leaseClockDrift === undefined ? {} : { leaseClockDrift }),
   };
-  return { bug, timing, application, paddingBytes, compaction: compactionOf(snapshotEvery), limits };
+  const thread = given.thread === true ? { thread: true } : {};
+  return { bug, timing, application, paddingBytes, compaction: compactionOf(snapshotEvery), limits, ...thread };
 }
 
 /**
@@ -76,6 +80,7 @@ export function optionsOfOthers(module: string, given: GivenNodeOptions): NodeOp
     '--limits': given.limits,
     '--application': given.application,
     '--padding': given.paddingBytes,
+    '--thread': given.thread,
     '--bug': given.bug ?? undefined,
   };
   const wrong = Object.entries(ours).flatMap(([name, value]) => (value === undefined ? [] : [name]));
@@ -96,7 +101,7 @@ function compactionOf(snapshotEvery: number | null = 1000): Compaction | null {
 
 /** Converts the node options, except `--bug`, to command-line arguments. */
 export function nodeOptionWords(options: NodeOptions): readonly string[] {
-  const { timing, compaction, limits, application, paddingBytes } = options;
+  const { timing, compaction, limits, application, paddingBytes, thread } = options;
   if (timing === null) return [];
   const { electionTimeoutMs, heartbeatIntervalMs, leaseClockDrift } = timing;
   return [
@@ -106,6 +111,7 @@ export function nodeOptionWords(options: NodeOptions): readonly string[] {
     `--snapshot-every ${compaction?.snapshotEvery ?? 'never'}`,
     ...(application === 'memory' ? [] : [`--application ${application}`]),
     ...(paddingBytes === 0 ? [] : [`--padding ${paddingBytes}`]),
+    ...(thread === true ? ['--thread'] : []),
     ...(Object.keys(limits).length === 0 ? [] : [`--limits ${limitsToText(limits)}`]),
   ];
 }

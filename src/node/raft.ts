@@ -16,7 +16,7 @@ import { simulatedDirectory } from './simulated-log.ts';
 /** The built-in Raft node's settings that can be chosen per run. */
 export type RaftSettings = Pick<
   NodeSettings,
-  'bug' | 'timing' | 'application' | 'paddingBytes' | 'compaction' | 'limits'
+  'bug' | 'timing' | 'application' | 'paddingBytes' | 'compaction' | 'limits' | 'thread'
 >;
 
 /**
@@ -30,10 +30,10 @@ const pureRand = dirname(createRequire(import.meta.url).resolve('pure-rand/packa
  */
 export function raftSystem(settings: Partial<RaftSettings> = {}, program = builtFolder): SystemDefinition {
   const { bug = null, timing = defaultTiming, compaction = null, limits = {} } = settings;
-  const { application = 'memory', paddingBytes = 0 } = settings;
+  const { application = 'memory', paddingBytes = 0, thread = false } = settings;
   const settingsOf = (node: string, cluster: ClusterPlan, dataDirectory: string): NodeSettings => {
     const { id: clusterId, seed, nodes: members } = cluster;
-    const chosen = { bug, timing, application, paddingBytes, compaction, limits };
+    const chosen = { bug, timing, application, paddingBytes, compaction, limits, thread };
     return { node, members, clusterId, dataDirectory, seed, ...chosen };
   };
   const image: ImageSource = {

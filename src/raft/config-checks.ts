@@ -10,6 +10,7 @@ import {
   type StopOptions,
 } from './config.ts';
 import { RaftError } from './errors.ts';
+import type { RaftPorts, ThreadHooks } from './member.ts';
 import type { NodeId, Stamp } from './protocol/messages.ts';
 import { defaultTiming, type Timing } from './timers.ts';
 
@@ -79,6 +80,14 @@ export function checkedConfig(config: RaftConfig): CheckedConfig {
     leaseClockDrift: checkedDrift(config.leaseClockDrift ?? null, timing),
     seed: checkedSeed(config.seed ?? null),
   };
+}
+
+/** Throws `bad-config` unless the constructor's second argument suits the `thread` option. */
+export function checkPorts({ thread = false }: RaftConfig, ports: RaftPorts | ThreadHooks | null): void {
+  if (ports === null || 'module' in ports === thread) return;
+  throw thread
+    ? badConfig('thread', 'true, but custom ports cannot be passed to a thread', 'Leave out `thread` or the ports.')
+    : badConfig('thread', 'not true, but thread hooks are given', 'Set `thread: true`, or pass ports instead.');
 }
 
 /** Validates member names and addresses. `where` names the option they came from. */

@@ -38,7 +38,7 @@ export interface RaftConfig<Result = unknown> {
   readonly stateMachine?: AnyStateMachine<Result>;
   /**
    * Whether to run the protocol, log and connections in a separate thread. This keeps a busy event loop from costing the node its leadership, but
-   * every request and response must cross threads. Defaults to false. Cannot be combined with custom `ports`.
+   * every request and response must cross threads. Defaults to false. With custom `RaftPorts`, the constructor throws `bad-config`.
    */
   readonly thread?: boolean;
   /** Controls when the log is compacted into a snapshot and how much of it stays in memory. Set to null to disable snapshots. */

@@ -42,7 +42,7 @@ export type { DriverEvents, DriverPorts, DriverSettings, DriverTrace } from './d
 export { RaftError } from './errors.ts';
 export type { Leadership } from './leadership.ts';
 export type { AppliedMessage } from './local-application.ts';
-export type { Asked, NodeLimits, RaftPorts, Told } from './member.ts';
+export type { Asked, NodeLimits, ProtocolHooks, RaftPorts, ThreadHooks, Told } from './member.ts';
 export type { RaftMetrics } from './metrics.ts';
 export type { NoticeCode } from './notices.ts';
 export type * from './protocol/events.ts';

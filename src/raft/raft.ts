@@ -12,6 +12,7 @@ import {
   checkMembership,
   checkName,
   checkPath,
+  checkPorts,
   checkPosition,
   checkStamp,
   checkStopOptions,
@@ -24,7 +25,7 @@ import { type Leadership, LeaderWork } from './leadership.ts';
 import { Load } from './load.ts';
 import { type AppliedMessage, LocalApplication } from './local-application.ts';
 import { LocalMember, type MemberEvents, type MemberPort } from './local-member.ts';
-import { type Asked, defaultBytes, type RaftPorts, votersAt } from './member.ts';
+import { type Asked, defaultBytes, type RaftPorts, type ThreadHooks, votersAt } from './member.ts';
 import { copied } from './message-bytes.ts';
 import type { RaftMetrics } from './metrics.ts';
 import type { NodeId, Request, Stamp } from './protocol/messages.ts';
@@ -53,9 +54,11 @@ export class Raft<Result = unknown> {
   /** Resolves a user-supplied path to a path on the node's disk. */
   readonly #locate: (path: string) => string;
 
-  /** Throws `bad-config` if the configuration is invalid. */
-  constructor(config: RaftConfig<Result>, ports: RaftPorts | null = null) {
+  /** Throws `bad-config` if the configuration is invalid. `custom` is for tests: ports without `thread`, and hooks with it. */
+  constructor(config: RaftConfig<Result>, custom: RaftPorts | ThreadHooks | null = null) {
     this.#settings = checkedConfig(config);
+    checkPorts(config, custom);
+    const [ports, hooks] = custom !== null && 'module' in custom ? [null, custom] : [custom, null];
     const { tls, path } = this.#settings;
     const asIs = (path: string): string => path;
     const world = ports === null ? realWorld(tls, path) : { ports, directory: path, secured: null, locate: asIs };
@@ -83,8 +86,14 @@ export class Raft<Result = unknown> {
     const source = config.tls;
     this.#readTls = world.secured === null || source === undefined ? null : () => checkedTls(source);
     this.#member =
-      ports === null && config.thread === true
-        ? new ThreadedMember({ ...this.#settings, path: world.directory }, this.#clock, this.#application, events)
+      config.thread === true
+        ? new ThreadedMember(
+            { ...this.#settings, path: world.directory },
+            hooks,
+            this.#clock,
+            this.#application,
+            events,
+          )
         : new LocalMember(this.#settings, world, this.#application, events);
   }
 

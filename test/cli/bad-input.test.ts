@@ -43,6 +43,8 @@ describe('bad usage: status 254, what is wrong and what there is', () => {
     [['run', '--heartbeat', '400ms'], 'followers would lose every leader', '--election-timeout 300ms..600ms'],
     [['run', '--election-timeout', '2s..1s'], 'not a range of durations', '50us..2ms'],
     [['run', '--backend', 'docker', '--link-latency', '1ms'], 'those of a simulation', '--backend sim'],
+    [['run', '--backend', 'sim', '--thread'], '--thread requires --backend docker', 'Leave out --thread'],
+    [['run', '--thread', 'yes'], '--thread "yes"', 'true'],
     [['run', '--nemesis', 'network:percent=200'], 'percent=200 is not a number from 1 to 100', 'list nemeses'],
     [['run', '--nemesis', 'disk:fault=moths'], 'no fault "moths"', 'flip'],
     [['run', '--nemesis', 'partition:shape=ring', '--nodes', '3'], 'takes 4 nodes', '--nodes 5'],

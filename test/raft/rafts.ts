@@ -6,6 +6,9 @@ import { freeAddresses } from '../../examples/addresses.ts';
 import { memoryWorld } from '../../src/base/memory/world.ts';
 import { Raft, type RaftConfig, type StateMachine } from '../../src/raft/index.ts';
 
+/** Set by the project `thread`, which runs the tests on real sockets a second time. */
+const thread = process.env['RAFT_CHAOS_TEST_THREAD'] === 'true';
+
 /** Nodes on real sockets and disks, which are stopped when their test has finished. */
 const running: Raft[] = [];
 const directories: string[] = [];
@@ -26,7 +29,7 @@ export function node(config: RaftConfig): Raft {
   // One that starts alone need not wait for others.
   const isAlone = Object.keys(config.peers ?? {}).length === 1;
   const electionTimeoutMs: [number, number] = isAlone ? [50, 100] : [300, 600];
-  const raft = new Raft({ params: { electionTimeoutMs }, ...config });
+  const raft = new Raft({ params: { electionTimeoutMs }, thread, ...config });
   if (running.length + directories.length === 0) onTestFinished(cleanUp);
   running.push(raft);
   return raft;

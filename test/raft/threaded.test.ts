@@ -2,7 +2,8 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import type { Leadership, Raft, RaftConfig } from '../../src/raft/index.ts';
+import { memoryWorld } from '../../src/base/memory/world.ts';
+import { type Leadership, Raft, type RaftConfig } from '../../src/raft/index.ts';
 import { isLong } from '../support/long.ts';
 import { bytes, configs, eventually, node, received, recorder, started } from './rafts.ts';
 
@@ -51,6 +52,24 @@ it('an error of the thread keeps its code and its remedy', async () => {
   await started([config]);
   const second = node({ ...config });
   await expect(second.start()).rejects.toMatchObject({ code: 'directory-in-use', remedy: expect.any(String) });
+});
+
+it('refuses ports with a thread, and thread hooks without one', async () => {
+  const [config] = (await configs(1)) as [RaftConfig];
+  const ports = memoryWorld(1).host('n1').start();
+  expect(() => new Raft({ ...config, thread }, ports)).toThrow('thread is true, but custom ports');
+  expect(() => new Raft(config, { module: 'file:///hooks.js', data: null })).toThrow('thread is not true');
+});
+
+it('loads hooks into the thread, and does not start without them', async () => {
+  const [config] = (await configs(1, () => ({ thread, onFailure: () => {} }))) as [RaftConfig];
+  const missing = new Raft(config, { module: 'file:///no-such-hooks.js', data: null });
+  await expect(missing.start()).rejects.toThrow('no-such-hooks.js');
+  const source = 'export const createHooks = (data) => ({ step() { throw new Error(data); } })';
+  const planted = new Raft(config, { module: `data:text/javascript,${source}`, data: 'a planted bug' });
+  onTestFinished(() => planted.stop());
+  await planted.start();
+  await expect(planted.read()).rejects.toThrow('a planted bug');
 });
 
 it.runIf(isLong)('a former leader with a thread cannot broadcast for its term any more', async () => {

@@ -1,4 +1,3 @@
-import { openSync, writeSync } from 'node:fs';
 import { present } from '../../base/assert.ts';
 import { asChaosError } from '../../base/errors.ts';
 import { realClock } from '../../base/real/clock.ts';
@@ -8,6 +7,7 @@ import { httpRequestClient } from '../../base/real/request-client.ts';
 import { httpRequestServer } from '../../base/real/request-server.ts';
 import { startNode } from './node.ts';
 import type { NodeSettings } from './settings.ts';
+import { traceFile } from './trace-file.ts';
 
 /** The container's entry point. Runs the node on the real clock, disk and network, using the settings in `RAFT_CHAOS_SETTINGS`. */
 async function main(): Promise<void> {
@@ -24,7 +24,7 @@ async function main(): Promise<void> {
     server: httpRequestServer(),
     client: httpRequestClient(clock),
     log,
-    trace: { nowNs: () => clock.nowNs(), append: batched(traceFile(settings.dataDirectory)) },
+    trace: traceFile(clock, settings.dataDirectory),
     watch: null,
     exit: () => process.exit(1),
   });
@@ -33,33 +33,6 @@ async function main(): Promise<void> {
 
 function log(line: string): void {
   process.stdout.write(`${new Date().toISOString()} ${line}\n`);
-}
-
-/** Returns a function that appends to the node's trace. The file is opened on the first write, by which time the node has created the directory. */
-function traceFile(directory: string): (text: string) => void {
-  let file: number | null = null;
-  return (text) => {
-    file ??= openSync(`${directory}/trace.jsonl`, 'a');
-    writeSync(file, text);
-  };
-}
-
-/**
- * Returns a function that buffers lines and flushes them in a single write per turn of the event loop. Flushed lines survive if the process is
- * killed.
- */
-function batched(write: (text: string) => void): (lines: string) => void {
-  let waiting = '';
-  return (lines) => {
-    if (waiting === '') {
-      setImmediate(() => {
-        const text = waiting;
-        waiting = '';
-        write(text);
-      });
-    }
-    waiting += lines;
-  };
 }
 
 function fail(what: string): (error: unknown) => void {

@@ -5,11 +5,11 @@ import { formatAddress, type Network, type RequestClient, type RequestServer } f
 import { type Random, seededRandom } from '../../base/random.ts';
 import type { RaftConfig } from '../../raft/config.ts';
 import type { DriverTrace } from '../../raft/driver-ports.ts';
-import type { RaftPorts } from '../../raft/member.ts';
+import type { ProtocolHooks, RaftPorts, ThreadHooks } from '../../raft/member.ts';
 import { step } from '../../raft/protocol/step.ts';
 import { Raft } from '../../raft/raft.ts';
 import { applicationOf, randomBytesUpTo, type StateAccess } from './applications.ts';
-import { type PlantedBug, plantedBug } from './bugs.ts';
+import { plantedBug } from './bugs.ts';
 import { carriedOut, clientApi } from './client-api.ts';
 import { type ChangeResult, commandWords } from './commands.ts';
 import { type NodeObserver, watched } from './node-observer.ts';
@@ -66,7 +66,7 @@ export async function startNode(settings: NodeSettings, ports: NodePorts): Promi
     ...(stateMachine === null ? {} : { stateMachine: watch === null ? stateMachine : watched(stateMachine, watch) }),
     ...{ onNotice: ports.log, onFailure: broken },
   };
-  const raft = new Raft<ChangeResult>(config, raftPorts(settings, ports, bug));
+  const raft = new Raft<ChangeResult>(config, raftPorts(settings, ports));
   await raft.start();
   const messages = padded(application.started(raft), settings, raft.status().boot);
   const planTransaction = bug?.of === 'transactions' ? bug.plan : planned;
@@ -74,7 +74,8 @@ export async function startNode(settings: NodeSettings, ports: NodePorts): Promi
   const api = clientApi({ clock, raft, messages, state, planTransaction, carryOut }, broken);
   await promised(clock, (done) => ports.server.serve({ host: everyAddress, port: clientPort }, api, done));
   const { self, boot } = raft.status();
-  ports.log(`${self} is ready, boot ${boot}, peers on ${peerPort}, clients on ${clientPort}`);
+  const mode = config.thread === true ? ', with a thread' : '';
+  ports.log(`${self} is ready, boot ${boot}, peers on ${peerPort}, clients on ${clientPort}${mode}`);
   return async () => {
     await raft.stop();
     await application.stopped();
@@ -97,7 +98,7 @@ function padded(messages: StateAccess, { paddingBytes, seed, node }: NodeSetting
 }
 
 function raftConfig({ node, members, dataDirectory, timing, ...same }: NodeSettings): Omit<RaftConfig, 'stateMachine'> {
-  const { clusterId, seed, compaction } = same;
+  const { clusterId, seed, compaction, thread = false } = same;
   const { leaseClockDrift = null, ...params } = timing;
   const { host = node } = members.find(({ name }) => name === node) ?? {};
   return {
@@ -107,23 +108,35 @@ function raftConfig({ node, members, dataDirectory, timing, ...same }: NodeSetti
     listen: formatAddress({ host: everyAddress, port: peerPort }),
     clientAddress: formatAddress({ host, port: clientPort }),
     params,
-    ...{ leaseClockDrift, clusterId, seed, compaction, requestTimeoutMs },
+    ...{ leaseClockDrift, clusterId, seed, compaction, requestTimeoutMs, thread },
   };
 }
 
-function raftPorts(settings: NodeSettings, ports: NodePorts, bug: PlantedBug | null): RaftPorts {
-  const { clock, disk, network, random, trace, watch } = ports;
+function raftPorts(settings: NodeSettings, ports: NodePorts): RaftPorts | ThreadHooks {
+  if (settings.thread === true) return { module: new URL('./thread-hooks.js', import.meta.url).href, data: settings };
+  const { clock, disk, network, random, watch } = ports;
   return {
-    ...{ clock, disk, network, limits: settings.limits },
+    ...{ clock, disk, network, ...protocolHooks(settings, ports) },
     ...(random === undefined ? {} : { random }),
-    ...(bug?.of === 'protocol' ? { step: bug.plant(step) } : {}),
-    ...(bug?.of === 'clocks' ? { step: bug.plant(step, clock) } : {}),
-    ...(trace === null && watch === null ? {} : { trace: (boot) => observer(settings, ports, boot) }),
     ...(watch === null ? {} : { asked: watch.asked }),
   };
 }
 
-function observer({ node, members }: NodeSettings, { clock, trace, watch }: NodePorts, boot: number): DriverTrace {
+type ObserverPorts = Pick<NodePorts, 'clock' | 'trace' | 'watch'>;
+
+/** Returns the node's limits, its trace and its planted protocol bug, if any. */
+export function protocolHooks(settings: NodeSettings, ports: ObserverPorts): ProtocolHooks {
+  const { clock, trace, watch } = ports;
+  const bug = settings.bug === null ? null : plantedBug(settings.bug);
+  return {
+    limits: settings.limits,
+    ...(bug?.of === 'protocol' ? { step: bug.plant(step) } : {}),
+    ...(bug?.of === 'clocks' ? { step: bug.plant(step, clock) } : {}),
+    ...(trace === null && watch === null ? {} : { trace: (boot) => observer(settings, ports, boot) }),
+  };
+}
+
+function observer({ node, members }: NodeSettings, { clock, trace, watch }: ObserverPorts, boot: number): DriverTrace {
   const tracer = trace === null ? null : new Tracer(trace, node, boot, (payload) => commandWords(payload, 120));
   tracer?.started(
     members.map(({ name }) => name),

@@ -5,9 +5,10 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { present } from '../../base/assert.ts';
 import { asChaosError, failure, success } from '../../base/errors.ts';
 import type { Application } from '../application-queue.ts';
+import type { DriverTrace } from '../driver-ports.ts';
 import { LocalMember } from '../local-member.ts';
-import type { State } from '../protocol/state.ts';
-import { leaderOf } from '../protocol/state.ts';
+import type { ProtocolHooks } from '../member.ts';
+import { leaderOf, type State } from '../protocol/state.ts';
 import { realWorld } from '../real-world.ts';
 import type { RequestOptions } from '../retry.ts';
 import type { Place } from '../waiting-requests.ts';
@@ -28,7 +29,7 @@ const viewEveryMs = 20;
 const longestSleepMs = 5000;
 
 const port = present(parentPort, 'this module runs in a thread');
-const { settings, stored } = workerData as MemberThreadData;
+const { settings, hooks, stored } = workerData as MemberThreadData;
 // Flush only after all microtasks in this event loop turn have run, because they may add more items.
 const outbox = new Outbox<ToApplication>(port, (flush) => queueMicrotask(() => process.nextTick(flush)));
 const streams = new PieceStreams(outbox);
@@ -114,21 +115,29 @@ function stepped(before: State, after: State): void {
 
 const application = new RemoteApplication();
 const { ports, ...world } = realWorld(settings.tls, settings.path);
-const member = new LocalMember(
-  settings,
-  { ...world, ports: { ...ports, trace: () => ({ stepped, message: () => {} }) } },
-  application,
-  {
-    noticed: (what, code, count) => outbox.add({ type: 'noticed', what, code, count }),
-    leaderChanged: (change) => outbox.add({ type: 'leader-changed', change }),
-    dropped: (index) => outbox.add({ type: 'dropped', index }),
-    ended: (error) => {
-      show();
-      outbox.add({ type: 'ended', error: dataOfError(error) });
+const custom: ProtocolHooks = hooks === null ? {} : (await import(hooks.module)).createHooks(hooks.data, ports.clock);
+
+function trace(boot: number): DriverTrace {
+  const observer = custom.trace?.(boot);
+  return {
+    stepped: (before, after, events, effects) => {
+      stepped(before, after);
+      observer?.stepped(before, after, events, effects);
     },
-    failed: (error) => outbox.add({ type: 'failed', error: dataOfError(error) }),
+    message: (...args) => observer?.message(...args),
+  };
+}
+
+const member = new LocalMember(settings, { ...world, ports: { ...ports, ...custom, trace } }, application, {
+  noticed: (what, code, count) => outbox.add({ type: 'noticed', what, code, count }),
+  leaderChanged: (change) => outbox.add({ type: 'leader-changed', change }),
+  dropped: (index) => outbox.add({ type: 'dropped', index }),
+  ended: (error) => {
+    show();
+    outbox.add({ type: 'ended', error: dataOfError(error) });
   },
-);
+  failed: (error) => outbox.add({ type: 'failed', error: dataOfError(error) }),
+});
 
 function refuse(call: number, error: unknown): void {
   outbox.add({ type: 'refused', call, error: dataOfError(asChaosError(error, 'the thread of a Raft node')) });

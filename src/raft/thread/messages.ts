@@ -2,6 +2,7 @@ import type { TlsOptions } from '../../base/network.ts';
 import type { LeaderChange, StoredPosition } from '../config.ts';
 import type { CheckedConfig } from '../config-checks.ts';
 import type { MemberPort } from '../local-member.ts';
+import type { ThreadHooks } from '../member.ts';
 import type { MemberMetrics } from '../metrics.ts';
 import type { NoticeCode } from '../notices.ts';
 import type { ErrorData } from './errors.ts';
@@ -10,6 +11,7 @@ import type { PieceMessage } from './pieces.ts';
 /** The startup data for a member thread. */
 export interface MemberThreadData {
   readonly settings: CheckedConfig;
+  readonly hooks: ThreadHooks | null;
   readonly stored: StoredPosition;
 }
 

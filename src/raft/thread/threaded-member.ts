@@ -10,6 +10,7 @@ import type { CheckedConfig } from '../config-checks.ts';
 import { brokenInvariant, type RaftError, stoppedError } from '../errors.ts';
 import type { LocalApplication } from '../local-application.ts';
 import { type MemberEvents, type MemberPort, notStarted, startedTwice } from '../local-member.ts';
+import type { ThreadHooks } from '../member.ts';
 import { type MemberMetrics, Meter } from '../metrics.ts';
 import type { Configuration, NodeId, Request } from '../protocol/messages.ts';
 import type { Recovery } from '../recovery.ts';
@@ -41,6 +42,7 @@ const beforeStart: View = {
  */
 export class ThreadedMember implements MemberPort {
   readonly #settings: CheckedConfig;
+  readonly #hooks: ThreadHooks | null;
   readonly #clock: Clock;
   readonly #application: LocalApplication<unknown>;
   readonly #events: MemberEvents;
@@ -56,8 +58,15 @@ export class ThreadedMember implements MemberPort {
   /** The error that all further calls fail with; null until the node has stopped. */
   #ended: RaftError | null = null;
 
-  constructor(settings: CheckedConfig, clock: Clock, application: LocalApplication<unknown>, events: MemberEvents) {
+  constructor(
+    settings: CheckedConfig,
+    hooks: ThreadHooks | null,
+    clock: Clock,
+    application: LocalApplication<unknown>,
+    events: MemberEvents,
+  ) {
     this.#settings = settings;
+    this.#hooks = hooks;
     this.#clock = clock;
     this.#application = application;
     this.#events = events;
@@ -70,7 +79,7 @@ export class ThreadedMember implements MemberPort {
   async start(begin: () => StoredPosition): Promise<void> {
     if (this.#thread !== null || this.#ended !== null) throw startedTwice();
     try {
-      this.#thread = this.#newThread({ settings: this.#settings, stored: begin() });
+      this.#thread = this.#newThread({ settings: this.#settings, hooks: this.#hooks, stored: begin() });
       await this.#call('start', []);
     } catch (error) {
       this.#end(stoppedError(asChaosError(error, 'start'), true));
