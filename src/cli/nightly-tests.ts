@@ -23,8 +23,9 @@ import {
 
 /** Returns the night's tests, with the options from `command` applied. Throws a UsageError if any test is invalid. */
 export async function testsOf(command: Command, asked: string | readonly Matrix[] | undefined, isDocker: boolean) {
-  const { system, backend } = command.opts<RunArguments>();
-  const matrices = asked === undefined ? defaultTests(await askedSystem(system), backend, isDocker) : matricesIn(asked);
+  const args = command.opts<RunArguments>();
+  const matrices =
+    asked === undefined ? defaultTests(await askedSystem(args.system), args, isDocker) : matricesIn(asked);
   const tests = new Map<string, PlannedTest>();
   for (const words of matrices.flatMap((matrix) => combinations(matrix, command))) {
     const test = await plannedTest(words, isDocker);
@@ -51,7 +52,11 @@ const threadTests: readonly Matrix[] = [
  * swarms (many simulated runs with random options). The built-in Raft node gets one more swarm, which isolates every new leader and reorders
  * messages.
  */
-function defaultTests(system: LoadedSystem | undefined, backend: string, isDocker: boolean): readonly Matrix[] {
+function defaultTests(
+  system: LoadedSystem | undefined,
+  { backend, bug }: RunArguments,
+  isDocker: boolean,
+): readonly Matrix[] {
   const definition = system?.definition ?? ownSystem;
   const faults =
     system === undefined
@@ -60,7 +65,8 @@ function defaultTests(system: LoadedSystem | undefined, backend: string, isDocke
   const inDocker: readonly Matrix[] = [
     { backend: 'docker', workload: workloadsOf(definition).map(({ name }) => name) },
     { backend: 'docker', nemesis: definition.survives ?? faults },
-    ...(system === undefined ? threadTests : []),
+    // A planted bug needs its own workload and application.
+    ...(system === undefined && bug === undefined ? threadTests : []),
   ];
   const isSimulated = canBeSimulated(definition) && backend !== 'docker';
   return [

@@ -1,3 +1,4 @@
+import { joined } from '../base/bytes.ts';
 import { type Clock, nowMs } from '../base/clock.ts';
 import type { Delivery } from './protocol/events.ts';
 
@@ -8,11 +9,6 @@ import type { Delivery } from './protocol/events.ts';
  */
 const sliceMs = 10;
 const sliceLength = 1000;
-
-export interface SnapshotSource {
-  readWhole(done: (data: Uint8Array) => void): void;
-  pieces(): AsyncIterable<Uint8Array>;
-}
 
 /**
  * The queue between the protocol and the application. It keeps messages, snapshot restores and responses in order, even when reading a snapshot or
@@ -53,7 +49,7 @@ export class ApplicationQueue {
   }
 
   /** Restores a snapshot, which was taken after the message at `position`, and then calls `restored`. */
-  restore(position: number, snapshot: SnapshotSource, restored: () => void): void {
+  restore(position: number, pieces: AsyncIterable<Uint8Array>, restored: () => void): void {
     const end = (finish: () => void): void =>
       this.#guarded(() => {
         finish();
@@ -63,12 +59,13 @@ export class ApplicationQueue {
     this.inOrder(() => {
       this.#paused = true;
       const { restoreFrom } = this.#application;
-      if (restoreFrom === undefined) {
-        snapshot.readWhole((data) => end(() => this.#application.restore(data, position)));
-        return;
-      }
-      restoreFrom(snapshot.pieces(), position).then(
-        () => end(() => {}),
+      // A whole snapshot is restored by `end`, so that nothing is restored after the node has stopped.
+      const reading = restoreFrom === undefined ? readWhole(pieces) : restoreFrom(pieces, position).then(() => null);
+      reading.then(
+        (data) =>
+          end(() => {
+            if (data !== null) this.#application.restore(data, position);
+          }),
         (error: unknown) =>
           end(() => {
             throw error;
@@ -112,6 +109,12 @@ export class ApplicationQueue {
     this.#waiting = [];
     for (const act of waiting) this.inOrder(act);
   }
+}
+
+async function readWhole(pieces: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+  const parts: Uint8Array[] = [];
+  for await (const piece of pieces) parts.push(piece);
+  return joined(parts);
 }
 
 export interface Application {

@@ -10,7 +10,6 @@ import {
   type StopOptions,
 } from './config.ts';
 import { RaftError } from './errors.ts';
-import type { RaftPorts, ThreadHooks } from './member.ts';
 import type { NodeId, Stamp } from './protocol/messages.ts';
 import { defaultTiming, type Timing } from './timers.ts';
 
@@ -83,7 +82,7 @@ export function checkedConfig(config: RaftConfig): CheckedConfig {
 }
 
 /** Throws `bad-config` unless the constructor's second argument suits the `thread` option. */
-export function checkPorts({ thread = false }: RaftConfig, ports: RaftPorts | ThreadHooks | null): void {
+export function checkPorts({ thread = false }: RaftConfig, ports: object | null): void {
   if (ports === null || 'module' in ports === thread) return;
   throw thread
     ? badConfig('thread', 'true, but custom ports cannot be passed to a thread', 'Leave out `thread` or the ports.')

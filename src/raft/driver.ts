@@ -100,7 +100,7 @@ export class RaftDriver {
 
   /** Streams a stored snapshot's data. Throws `no-snapshot` if newer snapshots have replaced it. */
   snapshotPieces(index: number): AsyncIterable<Uint8Array> {
-    return this.#snapshots.source(index).pieces();
+    return this.#snapshots.pieces(index);
   }
 
   /** Sends a request to the leader. Calls `done` with the request's place in the log once it is committed, or with a `RaftError`. */
@@ -327,7 +327,7 @@ export class RaftDriver {
 
   #restore({ index, position }: SnapshotMeta): void {
     this.#snapshots.hold();
-    this.#application.restore(position, this.#snapshots.source(index), () => this.#snapshots.release());
+    this.#application.restore(position, this.#snapshots.piecesToRestore(index), () => this.#snapshots.release());
   }
 
   #stored(snapshot: SnapshotMeta, origin: 'here' | 'leader'): void {

@@ -1,7 +1,5 @@
-import { joined } from '../base/bytes.ts';
 import { type Clock, nowMs, promised, sleep } from '../base/clock.ts';
 import { asChaosError, ChaosError, failure, type Outcome, success } from '../base/errors.ts';
-import type { SnapshotSource } from './application-queue.ts';
 import type { NodeId, SnapshotMeta } from './protocol/messages.ts';
 import type { SnapshotPiece, Storage, StoredPiece } from './storage/storage.ts';
 
@@ -199,21 +197,18 @@ export class SnapshotStore {
     if (!this.#receiving) this.#receiveNext();
   }
 
-  /** Returns a reader for the stored snapshot with this index. If the snapshot is missing, the node fails. */
-  source(index: number): SnapshotSource {
-    const readWhole = async (): Promise<Uint8Array> => {
-      const pieces: Uint8Array[] = [];
-      for await (const piece of this.#pieces(index)) pieces.push(piece);
-      return joined(pieces);
-    };
-    return {
-      readWhole: (done) =>
-        void readWhole().then(done, (error: unknown) => this.#failed(asChaosError(error, 'reading a snapshot'))),
-      pieces: () => this.#pieces(index),
-    };
+  /** Like `pieces`, but the node fails if the snapshot cannot be read. The disk is then reported as the cause, and not the state machine. */
+  async *piecesToRestore(index: number): AsyncGenerator<Uint8Array> {
+    try {
+      yield* this.pieces(index);
+    } catch (error) {
+      this.#failed(asChaosError(error, 'reading a snapshot'));
+      throw error;
+    }
   }
 
-  async *#pieces(index: number): AsyncGenerator<Uint8Array> {
+  /** Streams the stored snapshot with this index. Throws `no-snapshot` if it is missing. */
+  async *pieces(index: number): AsyncGenerator<Uint8Array> {
     for (let [offset, isLast] = [0, false]; !isLast; ) {
       const piece = await promised<SnapshotPiece | null>(this.#clock, (done) =>
         this.#storage.readSnapshot(index, offset, pieceBytes, done),

@@ -2,8 +2,10 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Command } from 'commander';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { hardForRaft, plannedTest } from '../../src/cli/nightly-tests.ts';
+import { hardForRaft, plannedTest, testsOf } from '../../src/cli/nightly-tests.ts';
+import { addRunOptions } from '../../src/cli/run-options.ts';
 import type { Night } from '../../src/controller/night/record.ts';
 import { isLong } from '../support/long.ts';
 import { type Finished, run, runHere, start } from './command-line.ts';
@@ -71,6 +73,16 @@ describe.runIf(isLong)('raft-chaos nightly', () => {
 it('can have a test under the faults that are hard for Raft', async () => {
   const planned = await plannedTest(['--backend', 'sim', '--nemesis', hardForRaft], false);
   expect(planned).toMatchObject({ backend: 'sim', nemesis: hardForRaft, workload: null });
+});
+
+it('runs the built-in node with a thread by default, in Docker only', async () => {
+  const threaded = async (isDocker: boolean, ...args: string[]) => {
+    const all = await testsOf(addRunOptions(new Command()).parse(args, { from: 'user' }), undefined, isDocker);
+    return all.filter(({ words }) => words.includes('--thread')).map(({ backend }) => backend);
+  };
+  expect(await threaded(true)).toEqual(Array(4).fill('docker'));
+  expect(await threaded(false)).toEqual([]);
+  expect(await threaded(true, '--bug', 'stale-snapshot')).toEqual([]);
 });
 
 describe('a night without time for a single run', () => {

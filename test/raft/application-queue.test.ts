@@ -23,10 +23,9 @@ it('delivers many messages in slices, in order, and lets other work run between 
   queue.deliver(deliveries(1, 2500));
   queue.inOrder(() => done.push('answered'));
   queue.deliver(deliveries(2501, 4000));
-  const snapshot = {
-    readWhole: (read: (data: Uint8Array) => void) => clock.soon(() => read(new Uint8Array())),
-    pieces: () => expect.unreachable(),
-  };
+  const snapshot = (async function* () {
+    yield await clock.promise<Uint8Array>((resolve) => clock.soon(() => resolve(new Uint8Array())));
+  })();
   queue.restore(5000, snapshot, () => {});
   queue.deliver(deliveries(5001, 5001));
   expect(done).toEqual(['1 to 1000']);

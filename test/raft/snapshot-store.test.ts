@@ -46,7 +46,10 @@ it('does not replace a snapshot that the application has not restored yet', asyn
   receive(9, 1, true);
   disk.settle();
   expect(disk.newest).toBe(5);
-  store.source(5).readWhole((data) => heard.push(`read ${data[0]}`));
+  void store
+    .piecesToRestore(5)
+    .next()
+    .then(({ value }) => heard.push(`read ${value[0]}`));
   disk.settle();
   await new Promise((resolve) => setImmediate(resolve));
   store.release();

@@ -1,5 +1,6 @@
 import { present } from '../../base/assert.ts';
 import { asChaosError } from '../../base/errors.ts';
+import { batchedAppender } from '../../base/real/batched-file.ts';
 import { realClock } from '../../base/real/clock.ts';
 import { realDisk } from '../../base/real/disk.ts';
 import { tcpNetwork } from '../../base/real/network.ts';
@@ -7,7 +8,6 @@ import { httpRequestClient } from '../../base/real/request-client.ts';
 import { httpRequestServer } from '../../base/real/request-server.ts';
 import { startNode } from './node.ts';
 import type { NodeSettings } from './settings.ts';
-import { traceFile } from './trace-file.ts';
 
 /** The container's entry point. Runs the node on the real clock, disk and network, using the settings in `RAFT_CHAOS_SETTINGS`. */
 async function main(): Promise<void> {
@@ -24,7 +24,7 @@ async function main(): Promise<void> {
     server: httpRequestServer(),
     client: httpRequestClient(clock),
     log,
-    trace: traceFile(clock, settings.dataDirectory),
+    trace: { nowNs: () => clock.nowNs(), append: batchedAppender(`${settings.dataDirectory}/trace.jsonl`) },
     watch: null,
     exit: () => process.exit(1),
   });

@@ -1,5 +1,4 @@
 import { Worker } from 'node:worker_threads';
-import { joined } from '../../base/bytes.ts';
 import { type Clock, nowMs } from '../../base/clock.ts';
 import { asChaosError, ChaosError, type Outcome } from '../../base/errors.ts';
 import type { TlsOptions } from '../../base/network.ts';
@@ -89,8 +88,7 @@ export class ThreadedMember implements MemberPort {
   }
 
   running(): void {
-    if (this.#ended !== null) throw this.#ended;
-    if (this.#view.status === null) throw notStarted();
+    this.status();
   }
 
   ask(request: Request, options: RequestOptions): Promise<Place> {
@@ -237,19 +235,9 @@ export class ThreadedMember implements MemberPort {
   }
 
   #restore({ position, stream }: ToApplication & { readonly type: 'restore' }): void {
-    const pieces = () => this.#streams.take(stream);
-    const readWhole = async (): Promise<Uint8Array> => {
-      const parts: Uint8Array[] = [];
-      for await (const piece of pieces()) parts.push(piece);
-      return joined(parts);
-    };
-    const source = {
-      pieces,
-      readWhole: (done: (data: Uint8Array) => void) =>
-        void readWhole().then(done, (error: unknown) => this.#fail(asChaosError(error, 'reading a snapshot'))),
-    };
+    const pieces = this.#streams.take(stream);
     this.#received = position;
-    this.#guarded(() => this.#queue.restore(position, source, () => this.#outbox.add({ type: 'restored', stream })));
+    this.#guarded(() => this.#queue.restore(position, pieces, () => this.#outbox.add({ type: 'restored', stream })));
   }
 
   /**
