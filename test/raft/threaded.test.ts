@@ -54,6 +54,16 @@ it('an error of the thread keeps its code and its remedy', async () => {
   await expect(second.start()).rejects.toMatchObject({ code: 'directory-in-use', remedy: expect.any(String) });
 });
 
+it('status is never older than a response or a delivery', async () => {
+  const lags: number[] = [];
+  // The first entry of the log is not a message.
+  const lagBehind = (position: number) => void lags.push(Math.max(0, position + 1 - raft.status().commitIndex));
+  const stateMachine = { ...recorder().machine, apply: ({ position }: { position: number }) => lagBehind(position) };
+  const [raft] = (await started(await configs(1, () => ({ thread, stateMachine })))) as [Raft];
+  for (let count = 0; count < 10; count++) lagBehind(await raft.broadcast(bytes('m')));
+  expect(lags).toEqual(Array(20).fill(0));
+});
+
 it('refuses ports with a thread, and thread hooks without one', async () => {
   const [config] = (await configs(1)) as [RaftConfig];
   const ports = memoryWorld(1).host('n1').start();

@@ -8,18 +8,17 @@ import type { Application } from '../application-queue.ts';
 import type { DriverTrace } from '../driver-ports.ts';
 import { LocalMember } from '../local-member.ts';
 import type { ProtocolHooks } from '../member.ts';
-import { leaderOf, type State } from '../protocol/state.ts';
 import { realWorld } from '../real-world.ts';
 import type { RequestOptions } from '../retry.ts';
 import type { Place } from '../waiting-requests.ts';
 import { dataOfError, errorOfData } from './errors.ts';
-import type { MemberThreadData, ToApplication, ToMember } from './messages.ts';
+import type { MemberThreadData, ToApplication, ToMember, View } from './messages.ts';
 import { Outbox } from './outbox.ts';
 import { PieceStreams } from './pieces.ts';
 
 /**
- * The maximum staleness of `status` and `metrics` in the application thread, in milliseconds. Both are sent immediately after a leader or membership
- * change.
+ * The maximum staleness of `status` and `metrics` in the application thread, in milliseconds. They also precede every batch of messages, so they are
+ * never older than a response, delivery or notice that the application has seen.
  */
 const viewEveryMs = 20;
 /**
@@ -31,7 +30,7 @@ const longestSleepMs = 5000;
 const port = present(parentPort, 'this module runs in a thread');
 const { settings, hooks, stored } = workerData as MemberThreadData;
 // Flush only after all microtasks in this event loop turn have run, because they may add more items.
-const outbox = new Outbox<ToApplication>(port, (flush) => queueMicrotask(() => process.nextTick(flush)));
+const outbox = new Outbox<ToApplication>(port, (flush) => queueMicrotask(() => process.nextTick(flush)), currentView);
 const streams = new PieceStreams(outbox);
 let lastStream = 0;
 
@@ -90,27 +89,13 @@ class RemoteApplication implements Application {
   }
 }
 
-let viewTimer: NodeJS.Timeout | null = null;
-/** Whether the application thread knows the log id. It must before its first `apply`, which may store the id in its database. */
-let hasShownLogId = false;
+let status: View['status'] = null;
 
-function show(): void {
-  if (viewTimer !== null) clearTimeout(viewTimer);
-  viewTimer = null;
+function currentView(): ToApplication {
   const metrics = member.metrics();
-  const status = metrics.up === 1 ? member.status() : null;
-  hasShownLogId = (status?.logId ?? null) !== null;
-  outbox.addCalmly({ type: 'view', view: { status, metrics } });
-}
-
-function stepped(before: State, after: State): void {
-  const isOther =
-    leaderOf(before) !== leaderOf(after) ||
-    before.role.name !== after.role.name ||
-    before.configurations !== after.configurations ||
-    (!hasShownLogId && before.commitIndex !== after.commitIndex);
-  if (isOther) show();
-  else viewTimer ??= setTimeout(show, viewEveryMs);
+  // A stopped node keeps its last status, because the batch may have deliveries before its `ended`.
+  if (metrics.up === 1) status = member.status();
+  return { type: 'view', view: { status, metrics } };
 }
 
 const application = new RemoteApplication();
@@ -121,7 +106,7 @@ function trace(boot: number): DriverTrace {
   const observer = custom.trace?.(boot);
   return {
     stepped: (before, after, events, effects) => {
-      stepped(before, after);
+      outbox.flushWithin(viewEveryMs);
       observer?.stepped(before, after, events, effects);
     },
     message: (...args) => observer?.message(...args),
@@ -132,10 +117,7 @@ const member = new LocalMember(settings, { ...world, ports: { ...ports, ...custo
   noticed: (what, code, count) => outbox.add({ type: 'noticed', what, code, count }),
   leaderChanged: (change) => outbox.add({ type: 'leader-changed', change }),
   dropped: (index) => outbox.add({ type: 'dropped', index }),
-  ended: (error) => {
-    show();
-    outbox.add({ type: 'ended', error: dataOfError(error) });
-  },
+  ended: (error) => outbox.add({ type: 'ended', error: dataOfError(error) }),
   failed: (error) => outbox.add({ type: 'failed', error: dataOfError(error) }),
 });
 
@@ -169,10 +151,7 @@ function call({ call, method, parameters }: ToMember & { readonly type: 'call' }
       ? member.start(() => stored)
       : (member[method] as (...all: readonly unknown[]) => Promise<unknown>)(...parameters);
   carriedOut.then(
-    (result) => {
-      show();
-      outbox.add({ type: 'done', call, result });
-    },
+    (result) => outbox.add({ type: 'done', call, result }),
     (error) => refuse(call, error),
   );
 }

@@ -60,7 +60,7 @@ export type ToApplication =
  * instead of asking the member thread.
  */
 export interface View {
-  /** The node's status; null if the node is not running. */
+  /** The node's status; null until the node has started. */
   readonly status: ReturnType<MemberPort['status']> | null;
   readonly metrics: MemberMetrics;
 }

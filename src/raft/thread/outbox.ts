@@ -10,15 +10,23 @@ const calmMs = 5;
 export class Outbox<Item extends object> {
   readonly #port: Pick<MessagePort | Worker, 'postMessage'>;
   readonly #atEndOfTurn: (flush: () => void) => void;
+  readonly #header: (() => Item) | null;
   #items: Item[] = [];
   #buffers: ArrayBuffer[] = [];
-  #isDue = false;
+  /** When the next batch is sent: 0 at the end of this turn, and infinite if none is scheduled. */
+  #dueMs = Number.POSITIVE_INFINITY;
   #sentMs = 0;
-  #timer: NodeJS.Timeout | null = null;
+  #timer: NodeJS.Timeout | undefined;
 
-  constructor(port: Pick<MessagePort | Worker, 'postMessage'>, atEndOfTurn: (flush: () => void) => void) {
+  /** `header` creates an item that is sent at the start of every batch. */
+  constructor(
+    port: Pick<MessagePort | Worker, 'postMessage'>,
+    atEndOfTurn: (flush: () => void) => void,
+    header: (() => Item) | null = null,
+  ) {
     this.#port = port;
     this.#atEndOfTurn = atEndOfTurn;
+    this.#header = header;
   }
 
   /** The most recently added item, if it has not been sent yet. Callers may still append data to it. */
@@ -30,31 +38,33 @@ export class Outbox<Item extends object> {
   add(item: Item, ...buffers: readonly ArrayBuffer[]): void {
     this.#items.push(item);
     this.#buffers.push(...buffers);
-    if (this.#isDue) return;
-    this.#isDue = true;
-    this.#atEndOfTurn(() => this.#flush());
+    this.flushWithin(0);
   }
 
   /** Adds a non-urgent item. It is sent with the next urgent item or 5 ms after the previous message, whichever comes first. */
   addCalmly(item: Item): void {
-    const restMs = this.#sentMs + calmMs - performance.now();
-    if (restMs <= 0) {
-      this.add(item);
-      return;
-    }
     this.#items.push(item);
-    this.#timer ??= setTimeout(() => this.#flush(), restMs);
+    this.flushWithin(this.#sentMs + calmMs - performance.now());
+  }
+
+  /** Sends a batch within `delayMs`, even if it has only its header. With 0 or less, it is sent at the end of this event loop turn. */
+  flushWithin(delayMs: number): void {
+    const dueMs = delayMs <= 0 ? 0 : performance.now() + delayMs;
+    if (dueMs >= this.#dueMs) return;
+    this.#dueMs = dueMs;
+    clearTimeout(this.#timer);
+    if (delayMs <= 0) this.#atEndOfTurn(() => this.#flush());
+    else this.#timer = setTimeout(() => this.#flush(), delayMs);
   }
 
   #flush(): void {
-    if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#timer = null;
-    this.#isDue = false;
+    this.#dueMs = Number.POSITIVE_INFINITY;
     this.#sentMs = performance.now();
     const [items, buffers] = [this.#items, this.#buffers];
     this.#items = [];
     this.#buffers = [];
     for (const item of items) if (hasPayloads(item)) buffers.push(pack(item));
+    if (this.#header !== null) items.unshift(this.#header());
     this.#port.postMessage(items, buffers);
   }
 }
