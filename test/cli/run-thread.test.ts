@@ -8,8 +8,10 @@ import { run, withDirectory } from './command-line.ts';
 
 /** Runs a command that makes one Docker run, and checks that its nodes had a thread and wrote traces. */
 async function resultsOf(runs: string, args: readonly string[]): Promise<Results> {
-  const { stderr } = await run([...args, '--runs-dir', runs]);
-  const read = (...path: string[]) => readFileSync(join(runs, 'latest', ...path), 'utf8');
+  const { stdout, stderr } = await run([...args, '--runs-dir', runs, '--json']);
+  const printed = JSON.parse(stdout);
+  const { folder } = args[0] === 'replay' ? printed.runs[0] : printed;
+  const read = (...path: string[]) => readFileSync(join(folder, ...path), 'utf8');
   expect(JSON.parse(read('test.json')).options, stderr).toMatchObject({ backend: 'docker', thread: true });
   expect(read('nodes', 'n1', 'stdout.log')).toContain('with a thread');
   expect(read('nodes', 'n1', 'trace.jsonl')).toContain('"event":"receive"');
@@ -44,7 +46,7 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run --thread', () => {
   it.runIf(isLong)('finds a protocol bug planted in the thread, and replays with a thread', async () => {
     await withDirectory(async (runs) => {
       expect((await resultsOf(runs, threaded('--bug lost-ack --nodes 3 --time-limit 15'))).valid).toBe(false);
-      await resultsOf(join(runs, 'replays'), ['replay', join(runs, 'latest')]);
+      await resultsOf(runs, ['replay', join(runs, 'latest')]);
     });
   });
 });

@@ -73,7 +73,9 @@ describe('status', () => {
   });
 
   it('shows a change in progress, and learners', async () => {
-    const all = await configs(2, (place) => ({ join: place === 1 }));
+    // The leader gives up on n2 after a few election timeouts, and a node with a thread takes a while to start.
+    const params = { electionTimeoutMs: [500, 1000] as const };
+    const all = await configs(2, (place) => ({ join: place === 1, params }));
     const { n1, n2 } = (all[0] as { peers: Record<string, string> }).peers as { n1: string; n2: string };
     const [first] = (await started([{ ...(all[0] as RaftConfig), peers: { n1 } }])) as [Raft];
     await first.read();
