@@ -29,6 +29,7 @@ const found: Readonly<Record<string, [property: string, steps: number]>> = {
   'delivered-twice': ['Delivered In Order', 8],
   'errors-definite': ['Definite Errors Hold', 10],
   'read-without-round': ['Linearizable Reads', 14],
+  'round-of-earlier-term': ['Responses Follow Requests', 13],
   'read-before-noop': ['Linearizable Reads', 16],
   'stamp-ignored': ['No Duplicates', 3],
   'prevote-counted': ['Election Safety', 10],

@@ -30,6 +30,7 @@ function detailsOf(message: Message): string[] {
     case 'append-accepted':
       return [`up to ${message.matchIndex}`, ...roundWords(message.round)];
     case 'append-rejected':
+      if (message.prevLogIndex === 0) return ['the request is of an earlier term'];
       return [`not behind ${message.prevLogIndex}`, `try ${message.hintIndex}`, ...roundWords(message.round)];
     case 'install-snapshot': {
       const { snapshot, offset, data, last, round } = message;

@@ -41,7 +41,7 @@ export function raftProperties(scope: RaftScope): RaftProperty[] {
     never('Acknowledged Is Committed'),
     ...(requestsComeOnce(scope) ? [never('Definite Errors Hold')] : []),
     ...(requestsComeOnce(scope) || scope.retries > 0 ? [noDuplicates] : []),
-    ...(scope.reads > 0 ? [never('Linearizable Reads')] : []),
+    ...(scope.reads > 0 ? [never('Linearizable Reads'), roundsHaveBegun] : []),
     always('Delivered In Order', ({ nodes, past }) =>
       nodes.every((node) => deliversInOrder(node) && appliesCommitted(node, past)),
     ),
@@ -55,6 +55,17 @@ export function raftProperties(scope: RaftScope): RaftProperty[] {
  */
 const noBrokenInvariant = always('No Broken Invariant', ({ nodes }) =>
   nodes.every(({ local }) => local.failed === null),
+);
+
+/**
+ * A leader counts responses only for heartbeat rounds that it has begun. Otherwise a response from before a read could confirm that read. Showing the
+ * stale read itself takes three terms and two reads, which is too deep for a search.
+ */
+const roundsHaveBegun = always('Responses Follow Requests', ({ nodes }) =>
+  nodes.every(({ local: { state } }) => {
+    const { role } = state;
+    return role.name !== 'leader' || role.progress.every(({ round }) => round <= role.round);
+  }),
 );
 
 /**

@@ -166,7 +166,8 @@ function tellRefusal({ view }: Scene, { last, log }: NodeView, { from, to, term,
   const at = index ?? 0;
   const [own, other] = [log.get(at)?.term, leader?.log.get(at)?.term];
   let why = `does not have entry ${at}`;
-  if (leader !== undefined && (leader.term < term || leader.role !== 'leader')) why = `is in term ${term} already`;
+  if (at === 0 || (leader !== undefined && (leader.term < term || leader.role !== 'leader')))
+    why = `is in term ${term} already`;
   else if (at > last) why += `, for its log ends at ${last}`;
   else if (own !== undefined && other !== undefined && own !== other)
     why = `has entry ${at} of term ${own}, and not that of term ${other}`;

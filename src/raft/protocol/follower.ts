@@ -8,7 +8,7 @@ import { lastPossibleMatch, type StepContext, termAt } from './step-context.ts';
 /** Handles entries or a heartbeat from the leader (section 5.3 and the AppendEntries receiver rules in figure 2). */
 export function onAppendEntries(context: StepContext, from: NodeId, append: MessageOf<'append-entries'>): void {
   if (append.term < context.state.term) {
-    reject(context, from, append, append.prevLogIndex);
+    rejectStaleTerm(context, from);
     return;
   }
   followLeader(context, from);
@@ -87,6 +87,15 @@ function accept(context: StepContext, to: NodeId, { entries, round }: MessageOf<
   } else {
     context.sendWhenDurable(to, { kind: 'append-accepted', term, matchIndex, round });
   }
+}
+
+/**
+ * Responds to a message from the leader of an earlier term, so that it steps down. The response carries this node's term and echoes nothing from the
+ * request. The sender may be the leader of the current term too, and rounds and indexes from its earlier term mean nothing in this one.
+ */
+export function rejectStaleTerm(context: StepContext, to: NodeId): void {
+  const { term } = context.state;
+  context.sendWhenDurable(to, { kind: 'append-rejected', term, prevLogIndex: 0, hintIndex: 0, hintTerm: 0, round: 0 });
 }
 
 function reject(context: StepContext, to: NodeId, append: MessageOf<'append-entries'>, hintIndex: number): void {

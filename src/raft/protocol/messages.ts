@@ -34,7 +34,7 @@ export type Message =
       readonly prevLogTerm: number;
       readonly entries: readonly Entry[];
       readonly leaderCommit: number;
-      /** The number of the leader's latest heartbeat round. The follower echoes it in its response. */
+      /** The number of the leader's latest heartbeat round. The follower echoes it, but only in a response of the same term. */
       readonly round: number;
     }
   /**
@@ -46,7 +46,7 @@ export type Message =
   | { readonly kind: 'append-accepted'; readonly term: number; readonly matchIndex: number; readonly round: number }
   /**
    * The sender's log has no matching entry at `prevLogIndex`. The logs can match only up to `hintIndex`, where the sender's entry has term `hintTerm`
-   * (fast backtracking, section 5.3).
+   * (fast backtracking, section 5.3). Every log matches at index 0, so `prevLogIndex` 0 means instead that the request was from an earlier term.
    */
   | {
       readonly kind: 'append-rejected';

@@ -1,5 +1,5 @@
 import { assert, present } from '../../base/assert.ts';
-import { followLeader } from './follower.ts';
+import { followLeader, rejectStaleTerm } from './follower.ts';
 import { type MessageOf, type NodeId, payloadBytesOf, type SnapshotMeta } from './messages.ts';
 import type { Progress, SnapshotReceiving, State } from './state.ts';
 import { configurationsIn, type StepContext, serveWaitingReads, termAt } from './step-context.ts';
@@ -44,10 +44,9 @@ export function onInstallSnapshot(context: StepContext, from: NodeId, install: M
   const { term } = context.state;
   const { snapshot, round } = install;
   if (install.term < term) {
-    if (isFromFormerLeader(context.state, from, install)) takePiece(context, from, install);
-    else if (install.term !== termOfNoLeader) {
-      context.send(from, { kind: 'snapshot-taken', term, index: snapshot.index, received: 0, complete: false, round });
-    }
+    // The response carries this node's term, so it must not echo a round of the earlier term.
+    if (isFromFormerLeader(context.state, from, install)) takePiece(context, from, { ...install, round: 0 });
+    else if (install.term !== termOfNoLeader) rejectStaleTerm(context, from);
     return;
   }
   followLeader(context, from);

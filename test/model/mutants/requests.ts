@@ -27,6 +27,20 @@ export const mutantsOfRequests: readonly Mutant[] = [
     scope: { ...broadcasting, network: 'ordered', reads: 1 },
   },
   {
+    name: 'round-of-earlier-term',
+    summary: 'a follower echoes the round of a message of an earlier term in its own term',
+    protocol: mutant((state, event) => {
+      if (!receives(event, 'append-entries') || event.message.term >= state.term) return null;
+      const { round } = event.message;
+      const echoed = (effect: Effect): Effect =>
+        effect.type === 'send' && effect.message.kind === 'append-rejected'
+          ? { ...effect, message: { ...effect.message, prevLogIndex: 1, round } }
+          : effect;
+      return { state, effects: step(state, event).effects.map(echoed) };
+    }),
+    scope: { ...elections, nodes: 2, members: 2, reads: 1, crashes: 1 },
+  },
+  {
     name: 'stamp-ignored',
     summary: 'a message that a client sends again is delivered again',
     protocol: mutant((state, event) => {

@@ -56,9 +56,9 @@ describe('requests', () => {
     deliverOne(cluster, 'forward', 'b', 'a');
     cluster.drop(({ from }) => from === 'c');
     expect(inFlight(cluster)).toContain('a>b forward-answers');
-    // The answer comes with the later term, in which b has given up waiting already.
+    // The answer comes with the later term, and b still waits for it.
     cluster.settle();
-    expect(cluster.answers.get(1)).toEqual({ ok: false, code: 'leadership-lost', definite: false });
+    expect(cluster.answers.get(1)).toEqual({ ok: false, code: 'not-leader', definite: true });
     expect(cluster.delivered('a')).toEqual([]);
   });
 

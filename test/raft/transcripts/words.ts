@@ -112,6 +112,7 @@ function wordsOfMessage(message: Message): string {
       return `up to ${message.matchIndex}`;
     case 'append-rejected': {
       const { prevLogIndex, hintIndex, hintTerm } = message;
+      if (prevLogIndex === 0) return 'the request is of an earlier term';
       return `not after ${prevLogIndex}, at most after ${hintIndex} of term ${hintTerm}`;
     }
     case 'install-snapshot': {
