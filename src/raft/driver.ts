@@ -58,9 +58,7 @@ export class RaftDriver {
     this.#hasLog = settings.hasLog;
     this.#notices = new Notices(ports.clock, events.noticed);
     this.#step = ports.step === undefined ? stepTogether : oneByOne(ports.step);
-    this.#timers = new Timers(ports.clock, ports.random, settings.timing, (timer) =>
-      this.#onTimeout({ type: 'timeout', timer, nowMs: nowMs(ports.clock) }),
-    );
+    this.#timers = new Timers(ports.clock, ports.random, settings.timing, (timer) => this.#onTimeout(timer));
     this.#waiting = new WaitingRequests(ports.clock, settings.boot, (requestId) => {
       this.#givenUp.push(requestId);
       this.#asked.end(requestId);
@@ -201,8 +199,10 @@ export class RaftDriver {
    * Queues a timeout ahead of the other events in this event loop turn. If a leader's message arrived in the same turn, it is handled after the
    * timeout, so it still resets the election timer.
    */
-  #onTimeout(event: Event): void {
-    this.#inbox.unshift(event);
+  #onTimeout(timer: TimerName): void {
+    const { clock, transport } = this.#ports;
+    this.#inbox.unshift({ type: 'timeout', timer, nowMs: nowMs(clock) });
+    if (timer === 'heartbeat') for (const to of transport.backlogged()) this.#inbox.push({ type: 'backlog', to });
     this.#turnSoon();
   }
 

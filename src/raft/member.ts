@@ -44,7 +44,6 @@ const defaultLimits: NodeLimits = {
   maxBytesPerMessage: 256 * 1024,
   maxInflightMessages: 16,
   maxUncommittedBytes: 2 * defaultBytes,
-  // Snapshot chunks are small because heartbeats queue up behind them on a slow link.
   chunkBytes: 128 * 1024,
   maxSessions: 1000,
   segmentBytes: defaultSizes.segmentBytes,

@@ -40,6 +40,8 @@ export type NoticeCode =
   /** A member has been disconnected for 5 seconds, or its address is invalid. A `reachable` notice follows when it reconnects. */
   | 'unreachable'
   | 'reachable'
+  /** For 5 seconds, this node has had more data for a member than the connection carries. */
+  | 'slow-link'
   | 'bad-message'
   | 'failed-disk'
   /** A disk call has been in progress for more than 5 seconds. A `slow-disk` notice follows when it completes. */

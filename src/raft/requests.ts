@@ -63,7 +63,8 @@ export class Requests {
 
   /** Sends a request to the leader, retrying while there is none. See `retried`. */
   ask(request: Request, options: RequestOptions): Promise<Place> {
-    return this.#retried(options, (leftMs) => this.#attempt(request, leftMs));
+    const payloadBytes = request.type === 'broadcast' ? request.payload.length : 0;
+    return this.#retried({ ...options, payloadBytes }, (leftMs) => this.#attempt(request, leftMs));
   }
 
   read(timeoutMs: number): Promise<Place> {

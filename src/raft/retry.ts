@@ -27,10 +27,14 @@ export interface RequestOptions {
   readonly timeoutMs: number;
   /** Whether the request is safe to retry even if an earlier attempt may have taken effect. */
   readonly isIdempotent: boolean;
+  /** The size of the request's payload. A large request gets more time before it is sent again. */
+  readonly payloadBytes?: number;
 }
 
 /** The timeout for an idempotent request's first attempt, in milliseconds. It doubles with each attempt to avoid overloading a slow cluster. */
 const firstAttemptMs = 1000;
+/** The link speed that the first attempt allows for (2 Mbit/s). Retrying a request that is still in transit would only add to the backlog. */
+const slowLinkBytesPerMs = 250;
 
 /**
  * Retries a request until it succeeds, fails permanently, or runs out of time. An idempotent request is also retried if its response is late; any
@@ -41,11 +45,11 @@ const firstAttemptMs = 1000;
 export async function retried<T>(
   clock: Clock,
   pause: Pause,
-  { timeoutMs, isIdempotent }: RequestOptions,
+  { timeoutMs, isIdempotent, payloadBytes = 0 }: RequestOptions,
   attempt: (leftMs: number) => Promise<T>,
 ): Promise<T> {
   const endMs = nowMs(clock) + timeoutMs;
-  let mostMs = isIdempotent ? firstAttemptMs : timeoutMs;
+  let mostMs = isIdempotent ? firstAttemptMs + Math.floor(payloadBytes / slowLinkBytesPerMs) : timeoutMs;
   let uncertain = false;
   let hasWaited = false;
   for (;;) {

@@ -153,7 +153,7 @@ export class SnapshotStore {
   }
 
   /**
-   * Reads the next snapshot chunk for a follower. The first chunk is small, because a large one would delay the heartbeats queued behind it. Chunks
+   * Reads the next snapshot chunk for a follower. The first chunk is small, because a lost chunk is sent again in full. Chunks
    * grow as long as the follower responds quickly.
    */
   readFor(

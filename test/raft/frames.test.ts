@@ -50,7 +50,10 @@ describe('frames', () => {
   });
 
   it('are returned as soon as their last byte has arrived', () => {
-    const [ping, pong] = [{ kind: 'ping' }, { kind: 'pong', directoryId: 0, ofOthers: new Map() }] as const;
+    const [ping, pong] = [
+      { kind: 'ping', sequence: 0 },
+      { kind: 'pong', sequence: 0, directoryId: 0, ofOthers: new Map() },
+    ] as const;
     const stream = bytesOf(ping, pong);
     const reader = new FrameReader(maxFrameBytes);
     const given = [...stream].map((byte) => taken(reader, Uint8Array.of(byte)).map(({ kind }) => kind));

@@ -1,10 +1,94 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
+import { nowMs, sleep } from '../../src/base/clock.ts';
 import { memoryWorld } from '../../src/base/memory/world.ts';
 import { Raft } from '../../src/raft/index.ts';
 import { isLong } from '../support/long.ts';
 import { inMemory } from './rafts.ts';
 
 const names = ['n1', 'n2', 'n3'];
+
+const MiB = 1024 * 1024;
+
+/** Runs a scenario on three nodes with default timeouts. The leader comes first. `limit` sets the bandwidth of a link in Mbit/s. */
+async function onSlowLinks(
+  scenario: (cluster: {
+    readonly rafts: readonly [Raft, Raft, Raft];
+    readonly world: ReturnType<typeof memoryWorld>;
+    readonly notices: string[];
+    readonly limit: (from: Raft, to: Raft, mbit: number) => void;
+    readonly timed: (act: () => Promise<unknown>) => Promise<number>;
+  }) => Promise<void>,
+): Promise<void> {
+  const world = memoryWorld(1);
+  const peers = Object.fromEntries(names.map((name) => [name, `${name}:7000`]));
+  const notices: string[] = [];
+  const all = names.map(
+    (self) =>
+      new Raft(
+        { peers, self, path: 'data', requestTimeoutMs: 60_000, onNotice: (_, { code }) => void notices.push(code) },
+        world.host(self).start(),
+      ),
+  );
+  const nameOf = (raft: Raft) => names[all.indexOf(raft)] as string;
+  const limit = (from: Raft, to: Raft, mbit: number) =>
+    world.network.degrade('slow', nameOf(from), nameOf(to), { bandwidthBytesPerS: (mbit * 1e6) / 8 });
+  const timed = async (act: () => Promise<unknown>) => {
+    const startMs = nowMs(world.clock);
+    await act();
+    return nowMs(world.clock) - startMs;
+  };
+  await world.clock.drive(
+    (async () => {
+      await Promise.all(all.map((raft) => raft.start()));
+      await Promise.all(all.map((raft) => raft.read()));
+      const leads = (raft: Raft) => Number(raft.status().role === 'leader');
+      const rafts = all.toSorted((a, b) => leads(b) - leads(a)) as [Raft, Raft, Raft];
+      const { term } = rafts[0].status();
+      await scenario({ rafts, world, notices, limit, timed });
+      for (const raft of rafts) expect(raft.status(), 'there was no election').toMatchObject({ term });
+    })(),
+  );
+}
+
+describe('a message of 4 MiB', () => {
+  it('takes its 3.4 s at 10 Mbit/s, while all nodes serve reads', () =>
+    onSlowLinks(async ({ rafts: [leader, one, other], world, notices, limit, timed }) => {
+      for (const follower of [one, other]) limit(leader, follower, 10);
+      const small = leader.broadcast(new Uint8Array(1));
+      const large = timed(() => leader.broadcast(new Uint8Array(4 * MiB)));
+      await small;
+      await sleep(world.clock, 500);
+      for (const raft of [leader, one, other]) expect(await timed(() => raft.read())).toBeLessThan(500);
+      expect(await large).toBeLessThan(3700);
+      expect(notices).toEqual([]);
+    }));
+
+  it('is forwarded once over a slow link, although it belongs to a session', () =>
+    onSlowLinks(async ({ rafts: [leader, one, other], limit, timed }) => {
+      for (const follower of [one, other]) limit(follower, leader, 10);
+      const session = await one.openSession();
+      const { lastIndex } = leader.status();
+      expect(await timed(() => session.broadcast(new Uint8Array(4 * MiB)))).toBeLessThan(4000);
+      await one.broadcast(new Uint8Array(1));
+      expect(leader.status().lastIndex).toBe(lastIndex + 2);
+    }));
+
+  it('causes one notice if a link cannot keep up, and does not hold the others back', () =>
+    onSlowLinks(async ({ rafts: [leader, slow], notices, limit, timed }) => {
+      limit(leader, slow, 1);
+      expect(await timed(() => leader.broadcast(new Uint8Array(4 * MiB)))).toBeLessThan(200);
+      expect(await timed(() => slow.read())).toBeLessThan(36_000);
+      expect(notices).toEqual(['slow-link']);
+    }));
+
+  it('still fills a link whose latency has grown', () =>
+    onSlowLinks(async ({ rafts: [leader], world, timed }) => {
+      const delay = { kind: 'uniform', minNs: 80e6, maxNs: 90e6 } as const;
+      for (const to of names) world.network.degrade('far', leader.status().self, to, { delay });
+      await sleep(world.clock, 1000);
+      expect(await timed(() => leader.broadcast(new Uint8Array(4 * MiB)))).toBeLessThan(1200);
+    }));
+});
 
 it.runIf(isLong)(
   'many clients with messages of 100 KB do not depose the leader, although the links are slow',

@@ -159,31 +159,29 @@ export function framed(of: fc.Arbitrary<Message>): fc.Arbitrary<Frame & { kind: 
   return fc.record({ kind: is('message'), number, message: of });
 }
 
-const lacksInVersion1 = { startIds: [], toStart: null, logId: null, clientAddress: null };
-
 const frames: Table<Frame> = {
-  hello: fc
-    .record({
-      kind: is('hello'),
-      version: fc.constantFrom(oldestVersion, newestVersion),
-      clusterId: name,
-      from: name,
-      to: name,
-      boot: number,
-      address: name,
-      configurationIndex: number,
-      directoryId: number,
-      toDirectoryId: fc.option(number),
-      startIds: fc.array(number),
-      toStart: fc.option(fc.record({ count: number, id: number })),
-      logId: fc.option(number),
-      clientAddress: fc.option(name),
-    })
-    .map((hello) => (hello.version === 1 ? { ...hello, ...lacksInVersion1 } : hello)),
+  hello: fc.record({
+    kind: is('hello'),
+    version: fc.constantFrom(oldestVersion, newestVersion),
+    clusterId: name,
+    from: name,
+    to: name,
+    boot: number,
+    address: name,
+    configurationIndex: number,
+    directoryId: number,
+    toDirectoryId: fc.option(number),
+    startIds: fc.array(number),
+    toStart: fc.option(fc.record({ count: number, id: number })),
+    logId: fc.option(number),
+    clientAddress: fc.option(name),
+  }),
   message: framed(message),
-  ping: fc.record({ kind: is('ping') }),
+  ping: fc.record({ kind: is('ping'), sequence: number }),
+  fragment: fc.record({ kind: is('fragment'), stream: number, offset: number, data: fc.uint8Array() }),
   pong: fc.record({
     kind: is('pong'),
+    sequence: number,
     directoryId: number,
     ofOthers: fc.array(fc.tuple(name, number)).map((directories) => new Map(directories)),
   }),

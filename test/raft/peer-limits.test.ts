@@ -21,7 +21,7 @@ const MiB = 1024 * 1024;
 /** The bytes of a frame of `forward` beside its payload: the number of the message, and the forward's own fields. */
 const aroundPayload = bytesOf({ kind: 'message', number: 1, message: forward(1, 0) }).length;
 const headerBytes = 8;
-const pingLength = bytesOf({ kind: 'ping' }).length;
+const pingLength = bytesOf({ kind: 'ping', sequence: 0 }).length;
 
 /** The network of a node, noting the length of what it writes, but for pings, to the connections that it opens. */
 function noting(network: Network): { network: Network; writes: number[] } {
@@ -169,9 +169,12 @@ describe('who connects', () => {
     const b = start(world, 'b', ['a']);
     const visit = visitor(world)(hello);
     await pass(world, 100);
+    world.network.degrade('far', 'elsewhere', 'b', { delay: { kind: 'constant', ns: 1e9 } });
+    const ping = bytesOf({ kind: 'ping', sequence: 0 });
+    for (let at = 0; at < 5000; at++) world.clock.schedule(at * 1e5, () => visit.connection.write(ping));
+    await pass(world, 600);
     world.network.cut('b', 'elsewhere');
-    visit.connection.write(bytesOf(...new Array<Frame>(20_000).fill({ kind: 'ping' })));
-    await pass(world, 1000);
+    await pass(world, 2000);
     expect(b.noticed).toEqual(['refused a, which does not read its answers']);
     world.network.heal('b', 'elsewhere');
     await pass(world, 10_000);
@@ -222,7 +225,7 @@ async function neverReading() {
     socket.on('error', () => {});
     socket.once('data', () => {
       socket.pause();
-      socket.write(encodeFrame({ kind: 'pong', directoryId: 0, ofOthers: new Map() }));
+      socket.write(encodeFrame({ kind: 'pong', sequence: 0, directoryId: 0, ofOthers: new Map() }));
     });
   });
   await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', () => resolve()));

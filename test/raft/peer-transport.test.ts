@@ -172,7 +172,11 @@ describe('who is let in', () => {
 
   it.each([
     ['a second hello', bytesOf(hello, hello, word), /an unexpected hello/],
-    ['a pong', bytesOf(hello, { kind: 'pong', directoryId: 0, ofOthers: new Map() }, word), /an unexpected pong/],
+    [
+      'a pong',
+      bytesOf(hello, { kind: 'pong', sequence: 0, directoryId: 0, ofOthers: new Map() }, word),
+      /an unexpected pong/,
+    ],
     ['a broken frame', broken, /broken frame/],
   ])('not for long who sends %s', async (_what, bytes, noticed) => {
     const world = memoryWorld(8);

@@ -152,7 +152,7 @@ describe('a peer over one connection after the other', () => {
 
   it.each<[string, Frame[], number[]]>([
     ['that is late', [word(1), hello, word(2)], [3]],
-    ['that is lost', [{ kind: 'ping' }, word(2)], [3]],
+    ['that is lost', [{ kind: 'ping', sequence: 0 }, word(2)], [3]],
     ['that comes twice', [hello, word(1), hello, word(2)], [1, 3]],
   ])('begins anew after a hello %s', async (_how, frames, received) => {
     const world = memoryWorld(2);

@@ -1,9 +1,11 @@
 import type { Connection, Network } from '../../src/base/network.ts';
-import { FrameReader, oldestVersion } from '../../src/raft/transport/frames.ts';
+import { encodeFrame, FrameReader, oldestVersion } from '../../src/raft/transport/frames.ts';
 import { maxGreetingBytes } from '../../src/raft/transport/limits.ts';
 
+const understands = encodeFrame({ kind: 'understands', newest: oldestVersion });
+
 /**
- * The network of a program that only speaks the version of the protocol before this one. It closes a connection whose greeting
+ * The network of a program that only speaks the version of the protocol before this one. It rejects a connection whose greeting
  * is newer, and sends no such greeting. The table of frames has the other differences. Pieces must arrive as they were written.
  */
 export function versionBefore(network: Network): Network {
@@ -16,7 +18,11 @@ export function versionBefore(network: Network): Network {
           const observe: Connection['observe'] = (events) =>
             connection.observe({
               ...events,
-              received: (bytes) => (isTooNew(bytes) ? connection.close() : events.received(bytes)),
+              received: (bytes) => {
+                if (!isTooNew(bytes)) return events.received(bytes);
+                connection.write(understands);
+                connection.close();
+              },
             });
           accept(changed(connection, { observe }));
         },
@@ -25,8 +31,11 @@ export function versionBefore(network: Network): Network {
     connect: (address, events) => {
       const isTooNew = greetingCheck();
       const connection = network.connect(address, events);
-      const write: Connection['write'] = (...parts) =>
-        isTooNew(...parts) ? connection.close() : connection.write(...parts);
+      const write: Connection['write'] = (...parts) => {
+        if (!isTooNew(...parts)) return connection.write(...parts);
+        events.received(understands);
+        connection.close();
+      };
       return changed(connection, { write });
     },
   };

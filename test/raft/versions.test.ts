@@ -2,7 +2,6 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { ByteWriter } from '../../src/base/bytes.ts';
-import { sleep } from '../../src/base/clock.ts';
 import { type MemoryWorld, memoryWorld } from '../../src/base/memory/world.ts';
 import type { Connection } from '../../src/base/network.ts';
 import { checksum } from '../../src/raft/checksum.ts';
@@ -27,9 +26,8 @@ class Upgrade {
     const ports = this.world.host(self).start();
     const network = program === 'now' ? ports.network : versionBefore(ports.network);
     const { texts, machine: stateMachine } = recorder();
-    const clientAddress = `http://${self}`;
     const onNotice = (what: string) => void this.notices.push(`${self} ${what}`);
-    const raft = new Raft({ peers, self, path: 'data', stateMachine, clientAddress, onNotice }, { ...ports, network });
+    const raft = new Raft({ peers, self, path: 'data', stateMachine, onNotice }, { ...ports, network });
     this.#running.set(self, { raft, texts });
     await raft.start();
   }
@@ -49,7 +47,8 @@ class Upgrade {
   /** Each node broadcasts a message, and all have all messages afterwards. */
   async works(): Promise<void> {
     for (const self of names) {
-      const text = `${self} ${this.acknowledged.length}`;
+      // It is sent in fragments, unless one of the two nodes is of the version before.
+      const text = `${self} ${this.acknowledged.length}`.padEnd(20_000);
       await this.of(self).raft.broadcast(bytes(text));
       this.acknowledged.push(text);
     }
@@ -76,34 +75,31 @@ describe('an upgrade from the version of the protocol before', () => {
       (async () => {
         await Promise.all(names.map((self) => upgrade.start(self, 'before')));
         await upgrade.works();
-        expect(upgrade.of('n1').raft.status().clientAddresses).toEqual({ n1: 'http://n1' });
         for (const [self, program] of steps) {
           await upgrade.change(self, program);
           await upgrade.works();
         }
-        // Only this version tells the client addresses. So they show that all nodes speak it in the end.
-        await sleep(upgrade.world.clock, 1000);
-        const everywhere = Object.fromEntries(names.map((self) => [self, `http://${self}`]));
-        for (const self of names) expect(upgrade.of(self).raft.status().clientAddresses).toEqual(everywhere);
       })(),
     );
     expect(upgrade.notices).toEqual([]);
   });
 });
 
-/** The answer of node b to these frames, which are written by the test and not by a node. */
+/** The answer of node b to a greeting that is written by the test and not by a node. */
 async function answers(
   world: MemoryWorld,
   from: string,
-  ...frames: readonly Uint8Array[]
+  greeting: Uint8Array,
+  version = newestVersion,
 ): Promise<(Frame | { readonly kind: 'closed' })[]> {
   const { network } = world.host(from).start();
   const heard: (Frame | { readonly kind: 'closed' })[] = [];
   const reader = new FrameReader(maxFrameBytes);
+  reader.version = version;
   const connection = network.connect(
     { host: 'b', port },
     {
-      opened: () => connection.write(...frames),
+      opened: () => connection.write(greeting),
       received: (piece) => {
         reader.push(piece);
         for (let one = reader.next(); one !== null; one = reader.next()) heard.push(one);
@@ -115,20 +111,21 @@ async function answers(
   return heard;
 }
 
-/** Frames as the program of version 1 wrote them. */
+/** Frames as the program of version 2 wrote them. */
 const recorded: readonly (readonly [hex: string, frame: Frame])[] = [
   [
-    '4b000000289a0e6a00010000000400000072616674020000006e31020000006e3203000000000000000d00000031302e302e302e313a373030300900000000000000cb04fb711f01000001caf3c8f4e5000000',
+    '5200000033712a8000020000000400000072616674020000006e31020000006e3203000000000000000d00000031302e302e302e313a373030300900000000000000cb04fb711f01000001caf3c8f4e500000000000000000000',
     {
-      ...{ kind: 'hello', version: 1, clusterId: 'raft', from: 'n1', to: 'n2', boot: 3, address: '10.0.0.1:7000' },
+      ...{ kind: 'hello', version: 2, clusterId: 'raft', from: 'n1', to: 'n2', boot: 3, address: '10.0.0.1:7000' },
       ...{ configurationIndex: 9, directoryId: 1_234_567_890_123, toDirectoryId: 987_654_321_098, clientAddress: null },
       ...{ startIds: [], toStart: null, logId: null },
     },
   ],
   [
     '1b00000064e7ebaa03cb04fb711f01000001000000020000006e32caf3c8f4e5000000',
-    { kind: 'pong', directoryId: 1_234_567_890_123, ofOthers: new Map([['n2', 987_654_321_098]]) },
+    { kind: 'pong', sequence: 0, directoryId: 1_234_567_890_123, ofOthers: new Map([['n2', 987_654_321_098]]) },
   ],
+  ['01000000a18e0c3c02', { kind: 'ping', sequence: 0 }],
   ['0f000000b59cbc2004090000006e6f206d656d62657201', { kind: 'refused', reason: 'no member', isRemoved: true }],
   [
     '7d000000a8d9405c0105000000000000000402000000000000000100000000000000010000000000000001000000000000000400000000000000040000000002000000000000000102000000000000000200000001020002020000000000000001000000020000006e310d00000031302e302e302e313a3730303000030200000000000000',
@@ -155,10 +152,10 @@ const recorded: readonly (readonly [hex: string, frame: Frame])[] = [
 describe('the version of a connection', () => {
   it.each(recorded)('is understood as its program wrote it: %s', (hex, frame) => {
     const reader = new FrameReader(maxFrameBytes);
-    reader.version = 1;
+    reader.version = 2;
     reader.push(Uint8Array.from(Buffer.from(hex, 'hex')));
     expect(reader.next()).toEqual(frame);
-    expect(Buffer.from(encodeFrame(frame, 1)).toString('hex')).toBe(hex);
+    expect(Buffer.from(encodeFrame(frame, 2)).toString('hex')).toBe(hex);
   });
 
   it('is that of the greeting', async () => {
@@ -166,8 +163,8 @@ describe('the version of a connection', () => {
     start(world, 'b', ['a']);
     const [first, second] = await answers(world, 'one', encodeFrame(hello));
     expect([first, second?.kind]).toEqual([{ kind: 'understands', newest: newestVersion }, 'pong']);
-    const before = { ...hello, version: oldestVersion, clientAddress: null };
-    expect((await answers(world, 'another', encodeFrame(before))).map(({ kind }) => kind)).toEqual(['pong']);
+    const [, pong] = await answers(world, 'another', encodeFrame({ ...hello, version: oldestVersion }), oldestVersion);
+    expect(pong?.kind).toBe('pong');
   });
 
   it('is told to a later program, which is no reason for a notice', async () => {
@@ -199,7 +196,7 @@ describe('the version of a connection', () => {
   it('stays the newest if a greeting was cut off, as by a proxy whose node is still down', async () => {
     const world = memoryWorld(1, { network: { splitOneIn: 0 } });
     const { network } = world.host('b').start();
-    const pong = encodeFrame({ kind: 'pong', directoryId: 1, ofOthers: new Map() });
+    const pong = encodeFrame({ kind: 'pong', sequence: 0, directoryId: 1, ofOthers: new Map() });
     const versions: number[] = [];
     const accept = (connection: Connection) => {
       const reader = new FrameReader(maxFrameBytes);
@@ -216,8 +213,8 @@ describe('the version of a connection', () => {
     network.listen({ host: 'b', port }, accept, () => {});
     start(world, 'a', ['b']);
     await pass(world, 2000);
-    expect(versions.slice(0, 3)).toEqual([newestVersion, oldestVersion, newestVersion]);
-    expect(versions.lastIndexOf(oldestVersion)).toBe(1);
+    expect(versions.length).toBeGreaterThan(1);
+    expect(versions).not.toContain(oldestVersion);
   });
 
   it('is too old for a connection if neither program understands that of the other', async () => {

@@ -14,16 +14,17 @@ import { lastPossibleMatch, type StepContext } from './step-context.ts';
 /** A follower's response to its leader (section 5.3, or section 7 for snapshots). */
 type FollowerAnswer = MessageOf<'append-accepted' | 'append-rejected' | 'snapshot-taken'>;
 
-/** Handles a follower's response. Responses from earlier terms or former members are ignored. */
+/** Handles a follower's response. Responses from former members, and responses to requests of earlier terms, are ignored. */
 export function onFollowerAnswer(context: StepContext, from: NodeId, answer: FollowerAnswer): void {
   const { state } = context;
   if (answer.kind === 'snapshot-taken' && state.role.name !== 'leader' && answer.term === state.term) {
     goOnSending(context, from, answer);
   }
   if (state.role.name !== 'leader' || answer.term !== state.term || !isFollowed(state, from)) return;
+  if (answer.kind === 'append-rejected' && answer.prevLogIndex === 0) return;
   const progress = progressOf(state, from);
   const round = Math.max(progress.round, answer.round);
-  setProgress(context, from, { round, answeredHeartbeat: true, missedQuorumChecks: 0 });
+  setProgress(context, from, { round, missedQuorumChecks: 0 });
   if (answer.kind === 'append-accepted') onAccepted(context, from, answer.matchIndex);
   else if (answer.kind === 'append-rejected') onRejected(context, from, answer);
   else onSnapshotTaken(context, from, answer);
@@ -38,6 +39,8 @@ function onAccepted(context: StepContext, from: NodeId, matchIndex: number): voi
   // Ignore heartbeat responses while a snapshot is being sent to this follower. Those heartbeats refer to index 0, so their responses say nothing
   // about its log. Only an acknowledgement that covers the snapshot's last index ends the transfer.
   if (mode.name === 'snapshot' && matchIndex < mode.snapshot.index) return;
+  // The response to a heartbeat that has overtaken a probe does not answer that probe.
+  if (mode.name === 'probe' && matchIndex === 0 && progress.next > 1) return;
   const match = Math.max(progress.match, matchIndex);
   const next = Math.max(progress.next, match + 1);
   let inflight = 0;
@@ -49,7 +52,7 @@ function onAccepted(context: StepContext, from: NodeId, matchIndex: number): voi
   if (match > context.state.commitIndex) advanceCommitIndex(context);
   if (match > progress.match) {
     goOnWithChange(context);
-    tellWhenCaughtUp(context, from);
+    tellWhenCaughtUp(context);
   }
 }
 
@@ -71,7 +74,7 @@ function onSnapshotTaken(context: StepContext, from: NodeId, taken: MessageOf<'s
   const { mode } = progress;
   if (mode.name !== 'snapshot' || mode.snapshot.index !== taken.index) return;
   const goesOn = taken.received !== mode.offset;
-  const after = { ...mode, offset: taken.received, idle: 0, resent: 0 };
+  const after = { ...mode, offset: taken.received, idle: 0 };
   setProgress(context, from, { mode: after });
   if (goesOn && !taken.complete) sendPiece(context, from);
 }
@@ -92,11 +95,13 @@ function countQuorumCheck(context: StepContext): void {
  */
 export function onLeaderTimeout(context: StepContext): void {
   const { config } = context.state;
+  const hadTransfer = context.leader.transfer !== null;
   abandonTransfer(context, null);
   if (config.checkQuorum && !isHeard(context.state)) {
     becomeFollower(context, null);
     return;
   }
+  if (hadTransfer) goOnWithChange(context);
   giveUpSilentChange(context);
   countQuorumCheck(context);
   const { role } = context.state;

@@ -24,7 +24,6 @@ function unknownProgress(next: number): Progress {
     next,
     match: 0,
     mode: readyToProbe,
-    answeredHeartbeat: true,
     missedQuorumChecks: 0,
     sentCommitIndex: 0,
     round: 0,
@@ -76,7 +75,10 @@ function replicate(context: StepContext, peer: NodeId): void {
     return;
   }
   if (mode.name === 'probe') {
-    if (!mode.awaitsAnswer) sendEntries(context, peer, batchFrom(context.state, next));
+    if (mode.awaitsAnswer) return;
+    // A probe may be rejected or repeated, so it leaves out an oversized entry.
+    const batch = batchFrom(context.state, next);
+    sendEntries(context, peer, lengthOf(context.state, batch) > 1 ? [] : batch);
     return;
   }
   const { log, config } = context.state;
@@ -152,8 +154,8 @@ function batchFrom(state: State, from: number): Entry[] {
 }
 
 /**
- * Sends heartbeats to all followers. If a follower has not responded since the previous heartbeat, earlier messages may have been lost, so the leader
- * resumes after the last entry that the follower acknowledged.
+ * Sends heartbeats to all followers. A heartbeat refers to the last entry sent, so the follower rejects it if entries were lost. Silence is not taken
+ * for loss, because a large entry on a slow link would then be sent again and again.
  */
 export function onHeartbeatTimeout(context: StepContext): void {
   const { role, config } = context.state;
@@ -161,10 +163,6 @@ export function onHeartbeatTimeout(context: StepContext): void {
   context.effect({ type: 'set-timer', timer: 'heartbeat' });
   if (config.leaseMs !== null && role.confirmedRound === role.round) beginRound(context);
   for (const peer of peersOf(context.state)) {
-    const progress = progressOf(context.state, peer);
-    const isLost = !progress.answeredHeartbeat && progress.mode.name !== 'snapshot';
-    if (isLost) setProgress(context, peer, { next: progress.match + 1, mode: readyToProbe });
-    setProgress(context, peer, { answeredHeartbeat: false });
     sendHeartbeat(context, peer);
     resendSilentSnapshot(context, peer);
   }
@@ -187,16 +185,37 @@ function sendHeartbeat(context: StepContext, peer: NodeId): void {
     return;
   }
   if (mode.name !== 'snapshot') beginSnapshot(context, peer);
-  const { term, commitIndex: leaderCommit } = state;
+  sendBareHeartbeat(context, peer);
+}
+
+/** Sends a heartbeat that refers to index 0. It matches every log, so it may arrive before entries that were sent earlier. */
+function sendBareHeartbeat(context: StepContext, peer: NodeId): void {
+  const { term, commitIndex: leaderCommit } = context.state;
   const beginning = { prevLogIndex: 0, prevLogTerm: 0, entries: [] };
   context.send(peer, { kind: 'append-entries', term, ...beginning, leaderCommit, round: context.leader.round });
+}
+
+/**
+ * Keeps in touch with a follower whose connection has a backlog. The ordinary heartbeats wait there behind the entries, so the leader sends the
+ * heartbeat and the commit index in forms that may overtake them. A snapshot chunk that is still queued is not lost.
+ */
+export function onBacklog(context: StepContext, peer: NodeId): void {
+  const { role, term, commitIndex } = context.state;
+  if (role.name !== 'leader' || !isFollowed(context.state, peer)) return;
+  const { mode, match } = progressOf(context.state, peer);
+  if (mode.name === 'snapshot') {
+    setProgress(context, peer, { mode: { ...mode, idle: 0 } });
+    return;
+  }
+  sendBareHeartbeat(context, peer);
+  context.send(peer, { kind: 'commit', term, commitIndex: Math.min(commitIndex, match) });
 }
 
 /** Starts sending the latest snapshot to a follower, because the entries it needs have been compacted (section 7). */
 function beginSnapshot(context: StepContext, peer: NodeId): void {
   const { state } = context;
   const snapshot = present(state.snapshot, 'entries that are not in the log are in a snapshot');
-  const mode = { name: 'snapshot', snapshot, offset: 0, idle: 0, resent: 0 } as const;
+  const mode = { name: 'snapshot', snapshot, offset: 0, idle: 0 } as const;
   setProgress(context, peer, { mode });
   sendPiece(context, peer);
 }
@@ -212,19 +231,15 @@ export function sendPiece(context: StepContext, peer: NodeId): void {
 function resendSilentSnapshot(context: StepContext, peer: NodeId): void {
   const progress = progressOf(context.state, peer);
   const { mode } = progress;
-  if (mode.name !== 'snapshot') return;
-  const isLost = mode.idle >= lostAfterHeartbeats << mode.resent;
-  const after = isLost ? { idle: 0, resent: Math.min(mostDoublings, mode.resent + 1) } : { idle: mode.idle + 1 };
-  setProgress(context, peer, { mode: { ...mode, ...after } });
+  // Chunks for an unresponsive follower would only pile up in the send queue.
+  if (mode.name !== 'snapshot' || progress.missedQuorumChecks > 1) return;
+  const isLost = mode.idle >= lostAfterHeartbeats;
+  setProgress(context, peer, { mode: { ...mode, idle: isLost ? 0 : mode.idle + 1 } });
   if (isLost) sendPiece(context, peer);
 }
 
-/**
- * The number of heartbeats after which an unacknowledged snapshot chunk counts as lost. The link may just be slow, so the threshold doubles after
- * each loss, for at most 4 doublings.
- */
+/** The number of heartbeats after which an unacknowledged snapshot chunk counts as lost. Those at which it waits for bandwidth do not count. */
 const lostAfterHeartbeats = 8;
-const mostDoublings = 4;
 
 /** Switches a follower to the latest snapshot, because the one being sent has been deleted. */
 export function onSnapshotGone(context: StepContext, peer: NodeId): void {
@@ -259,7 +274,6 @@ export function changedProgress(old: Progress, change: Partial<Progress>): Progr
     next: old.next,
     match: old.match,
     mode: old.mode,
-    answeredHeartbeat: old.answeredHeartbeat,
     missedQuorumChecks: old.missedQuorumChecks,
     sentCommitIndex: old.sentCommitIndex,
     round: old.round,

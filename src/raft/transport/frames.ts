@@ -4,12 +4,12 @@ import { ChaosError } from '../../base/errors.ts';
 import { checksum } from '../checksum.ts';
 import { directoryIds, nodeStart } from '../codec/directories.ts';
 import { message } from '../codec/messages.ts';
-import { type Codec, constant, flag, list, oneOf, optional, text, u53 } from '../codec/values.ts';
+import { type Codec, constant, flag, list, oneOf, optional, payload, text, u53 } from '../codec/values.ts';
 import type { Message, NodeId } from '../protocol/messages.ts';
 import type { Greeting } from './roster.ts';
 
 /** The newest version of the peer protocol. Any change to a frame or message requires a new version. */
-export const newestVersion = 2;
+export const newestVersion = 3;
 /** The oldest protocol version that this program understands. This allows a cluster to be upgraded or downgraded one node at a time. */
 export const oldestVersion = newestVersion - 1;
 
@@ -21,22 +21,30 @@ export const oldestVersion = newestVersion - 1;
  * A connection carries messages in one direction only:
  * 1. The connecting node sends `hello`, which sets the protocol version for the whole connection.
  * 2. The accepting node replies with `understands`, which names the newest version it supports. If the `hello` was too new, the connecting node
- *    reconnects with an older version. Version 1 programs never send `understands`; they just close the connection.
+ *    reconnects with an older version.
  * 3. The accepting node either sends `pong`, or sends `refused` and closes the connection. A `pong` carries the members' directory ids.
  * 4. After the first `pong`, the connecting node sends messages.
  *
- * The connecting node also sends a `ping` every 250 ms, and each one is answered with a `pong`. Missing replies indicate a dead connection.
+ * The connecting node also sends a `ping` every 250 ms, and more often between large messages. The `pong` echoes the sequence number of the last ping
+ * received. Pongs open the send window (send-window.ts), and missing pongs indicate a dead connection.
  *
  * For version negotiation to work, `hello` and `understands` must start with the same fields in all versions.
  */
 export type Frame =
   | ({ readonly kind: 'hello'; readonly version: number } & Greeting)
   | { readonly kind: 'message'; readonly number: number; readonly message: Message }
-  | { readonly kind: 'ping' }
-  | ({ readonly kind: 'pong' } & KnownDirectories)
+  | { readonly kind: 'ping'; readonly sequence: number }
+  | ({ readonly kind: 'pong'; readonly sequence: number } & KnownDirectories)
   /** `isRemoved` is true if the receiver of this frame is no longer a member. */
   | { readonly kind: 'refused'; readonly reason: string; readonly isRemoved: boolean }
-  | { readonly kind: 'understands'; readonly newest: number };
+  | { readonly kind: 'understands'; readonly newest: number }
+  /** A part of an encoded `message` frame. `offset` is its position in that frame, and `stream` tells the frames of a connection apart. */
+  | { readonly kind: 'fragment'; readonly stream: number; readonly offset: number; readonly data: Uint8Array };
+
+/** Whether a protocol version has fragments and numbered pings. Without them, messages are sent whole and without a window. */
+export function hasFlowControl(version: number): boolean {
+  return version >= 3;
+}
 
 /** The directory ids of a node and of the members it has met. */
 export interface KnownDirectories {
@@ -53,27 +61,14 @@ const u32: Codec<number> = {
 };
 
 const toDirectoryId = optional(u53);
-/**
- * The message codec for protocol version 1. That version lacks the `beginning` entry, which comes first in a log and carries the log id. The entry is
- * sent as a no-op instead, which has the same effect on a version 1 node.
- */
-const withoutBeginning: Codec<Message> = {
-  ...message,
-  write: (writer, value) => {
-    if (value.kind !== 'append-entries' || value.entries[0]?.kind !== 'beginning') return message.write(writer, value);
-    const [{ term }, ...rest] = value.entries;
-    message.write(writer, { ...value, entries: [{ kind: 'noop', term }, ...rest] });
-  },
-};
+const startIds = list(u53);
+const toStart = optional(nodeStart);
+const logId = optional(u53);
+const clientAddress = optional(text);
 
 /** Returns the frame codec for a protocol version. Fields that do not exist in that version decode to a constant. */
 function codecOf(version: number): Codec<Frame> {
-  const isFirst = version < 2;
-  const startIds = isFirst ? constant([]) : list(u53);
-  const toStart = isFirst ? constant(null) : optional(nodeStart);
-  const logId = isFirst ? constant(null) : optional(u53);
-  const clientAddress = isFirst ? constant(null) : optional(text);
-  const messages = isFirst ? withoutBeginning : message;
+  const sequence = hasFlowControl(version) ? u53 : constant(0);
   return oneOf<Frame, 'kind'>('kind', {
     hello: (take) => ({
       kind: 'hello',
@@ -91,11 +86,12 @@ function codecOf(version: number): Codec<Frame> {
       logId: take(logId),
       clientAddress: take(clientAddress),
     }),
-    message: (take) => ({ kind: 'message', number: take(u53), message: take(messages) }),
-    ping: () => ({ kind: 'ping' }),
-    pong: (take) => ({ kind: 'pong', directoryId: take(u53), ofOthers: take(directoryIds) }),
+    message: (take) => ({ kind: 'message', number: take(u53), message: take(message) }),
+    ping: (take) => ({ kind: 'ping', sequence: take(sequence) }),
+    pong: (take) => ({ kind: 'pong', directoryId: take(u53), ofOthers: take(directoryIds), sequence: take(sequence) }),
     refused: (take) => ({ kind: 'refused', reason: take(text), isRemoved: take(flag) }),
     understands: (take) => ({ kind: 'understands', newest: take(u32) }),
+    fragment: (take) => ({ kind: 'fragment', stream: take(u53), offset: take(u53), data: take(payload) }),
   });
 }
 const codecs = [codecOf(oldestVersion), codecOf(newestVersion)] as const;
@@ -117,11 +113,6 @@ export function encodeFrame(frame: Frame, version = newestVersion): Uint8Array {
   putU32(bytes, 0, bytes.length - headerBytes);
   putU32(bytes, 4, checksum(bytes, headerBytes));
   return bytes;
-}
-
-/** Converts an encoded frame from one protocol version to another. */
-export function translated(frame: Uint8Array, from: number, to: number): Uint8Array {
-  return encodeFrame(decodeFrame(frame, 0, frame.length, from), to);
 }
 
 /**

@@ -1,10 +1,10 @@
-import type { Clock, Timer } from '../../base/clock.ts';
+import { type Clock, nowMs, type Timer } from '../../base/clock.ts';
 import { ChaosError } from '../../base/errors.ts';
 import type { Connection } from '../../base/network.ts';
 import type { NoticeCode, Refusal } from '../notices.ts';
 import type { NodeId } from '../protocol/messages.ts';
 import { encodeFrame, type Frame, FrameReader, type KnownDirectories, newestVersion } from './frames.ts';
-import { greetingTimeoutMs, maxFrameBytes, maxGreetingBytes, maxUnreadAnswerBytes } from './limits.ts';
+import { greetingTimeoutMs, maxFrameBytes, maxGreetingBytes, maxUnreadAnswerBytes, pingIntervalMs } from './limits.ts';
 import { type Greeting, shownName } from './roster.ts';
 
 export interface InboundEvents {
@@ -25,6 +25,7 @@ const understood: Frame = { kind: 'understands', newest: newestVersion };
 
 /** A connection opened by another node. It is closed on a malformed or unexpected frame. */
 export class InboundConnection {
+  readonly #clock: Clock;
   readonly #connection: Connection;
   readonly #events: InboundEvents;
   readonly #reader = new FrameReader(maxGreetingBytes);
@@ -32,8 +33,14 @@ export class InboundConnection {
   #from: NodeId | null = null;
   #isAccepted = false;
   #ended = false;
+  /** The frame that is arriving in fragments, and the offset of its next fragment. */
+  #fragmented: { readonly stream: number; readonly reader: FrameReader; offset: number } | null = null;
+  #pingSequence = 0;
+  #isPongDue = false;
+  #pongMs = 0;
 
   constructor(clock: Clock, connection: Connection, events: InboundEvents) {
+    this.#clock = clock;
     this.#connection = connection;
     this.#events = events;
     this.#greetingTimer = clock.setTimer(greetingTimeoutMs, () =>
@@ -53,11 +60,6 @@ export class InboundConnection {
   /** The remote node's id; null until that node has introduced itself. */
   get from(): NodeId | null {
     return this.#from;
-  }
-
-  /** The protocol version that the remote node used in its greeting. */
-  get version(): number {
-    return this.#reader.version;
   }
 
   close(): void {
@@ -80,14 +82,23 @@ export class InboundConnection {
 
   #onReceived(bytes: Uint8Array): void {
     if (this.#ended) return;
-    this.#reader.push(bytes);
-    for (let frame = this.#next(); frame !== null; frame = this.#next()) this.#onFrame(frame);
+    this.#read(this.#reader, bytes);
+    // Bytes that arrive prove that the connection is alive, even if the next ping is still behind them.
+    if (nowMs(this.#clock) - this.#pongMs > 2 * pingIntervalMs) this.#answerSoon();
   }
 
-  #next(): Frame | null {
+  #read(reader: FrameReader, bytes: Uint8Array): void {
+    reader.push(bytes);
+    for (let frame = this.#next(reader); frame !== null; frame = this.#next(reader)) {
+      if (reader === this.#reader || frame.kind === 'message') this.#onFrame(frame);
+      else this.#reject(`a ${frame.kind} in fragments`);
+    }
+  }
+
+  #next(reader: FrameReader): Frame | null {
     if (this.#ended) return null;
     try {
-      return this.#reader.next();
+      return reader.next();
     } catch (error) {
       if (!(error instanceof ChaosError)) throw error;
       if (error.code !== 'newer-version') this.#reject(`a broken frame: ${error.message}`);
@@ -102,8 +113,22 @@ export class InboundConnection {
   #onFrame(frame: Frame): void {
     if (this.#from === null) this.#onFirst(frame);
     else if (frame.kind === 'message') this.#events.received(frame, this);
-    else if (frame.kind === 'ping') this.#answer();
-    else this.#reject(`${shownName(this.#from)}, which sent an unexpected ${frame.kind}`);
+    else if (frame.kind === 'fragment') this.#onFragment(frame);
+    else if (frame.kind === 'ping') {
+      this.#pingSequence = Math.max(this.#pingSequence, frame.sequence);
+      this.#answerSoon();
+    } else this.#reject(`${shownName(this.#from)}, which sent an unexpected ${frame.kind}`);
+  }
+
+  /** Reassembles a message. If one of its fragments is lost or out of order, the whole message is lost. */
+  #onFragment({ stream, offset, data }: Frame & { kind: 'fragment' }): void {
+    if (offset === 0 && stream > (this.#fragmented?.stream ?? 0)) {
+      this.#fragmented = { stream, offset, reader: new FrameReader(maxFrameBytes) };
+    }
+    const fragmented = this.#fragmented;
+    if (fragmented?.stream !== stream || fragmented.offset !== offset) return;
+    fragmented.offset += data.length;
+    this.#read(fragmented.reader, data);
   }
 
   #onFirst(frame: Frame): void {
@@ -113,9 +138,7 @@ export class InboundConnection {
     }
     const { kind, version, ...greeting } = frame;
     this.#reader.version = version;
-    // Tell the other node which versions this program understands, even if the node is about to be refused. Otherwise, it would assume that this
-    // program only speaks version 1.
-    if (version > 1) this.#write(understood);
+    this.#write(understood);
     const refusal = this.#foreignCertificate(frame.from) ?? this.#events.introduced(greeting, this);
     if (refusal !== null) {
       this.#events.noticed(`refused ${refusal.who}`, refusal.code);
@@ -136,11 +159,21 @@ export class InboundConnection {
     };
   }
 
+  /** Answers all pings of this event loop turn with one pong. */
+  #answerSoon(): void {
+    if (this.#isPongDue || !this.#isAccepted) return;
+    this.#isPongDue = true;
+    this.#clock.soon(() => {
+      this.#isPongDue = false;
+      if (!this.#ended) this.#answer();
+    });
+  }
+
   #answer(): void {
-    if (!this.#isAccepted) return;
+    this.#pongMs = nowMs(this.#clock);
     const unread = this.#connection.bufferedBytes > maxUnreadAnswerBytes;
     if (unread) this.#reject(`${shownName(this.#from ?? '')}, which does not read its answers`);
-    else this.#write({ kind: 'pong', ...this.#events.directories() });
+    else this.#write({ kind: 'pong', sequence: this.#pingSequence, ...this.#events.directories() });
   }
 
   #write(frame: Frame): void {

@@ -12,7 +12,7 @@ export const maxGreetingBytes = 8 * KiB;
 /** The maximum length of a reply to a greeting or ping. Such a reply contains the directory ids of all members. */
 export const maxAnswerBytes = MiB;
 
-/** The maximum total size of the frames queued for one peer. Further messages are dropped. */
+/** The maximum total size of the frames queued for one peer. Further messages are dropped. Urgent messages are counted separately. */
 export const maxWaitingBytes = 8 * MiB;
 /** The maximum total size of the replies that a peer may leave unread before its connection is closed. */
 export const maxUnreadAnswerBytes = 64 * KiB;
@@ -40,6 +40,8 @@ export interface LinkTimeouts {
   readonly connectMs: number;
   /** How long a connection may go without a reply before it is closed. */
   readonly silenceMs: number;
+  /** How long large messages may delay a heartbeat in the queues of the network. */
+  readonly queueDelayMs: number;
 }
 
 /** Derives the peer connection timeouts from the election timeouts, which reflect how far apart and how slow the nodes are. */
@@ -48,6 +50,7 @@ export function linkTimeouts([shortestMs, longestMs]: Timing['electionTimeoutMs'
   return {
     connectMs: Math.min(maxMs, Math.max(500, longestMs)),
     silenceMs: Math.min(maxMs, Math.max(1000, shortestMs)),
+    queueDelayMs: shortestMs / 6,
   };
 }
 /**

@@ -117,11 +117,6 @@ export class MetDirectories {
     return this.#cluster.met.has(id);
   }
 
-  /** Whether `boot` is the number of the latest start that this node has recorded for node `id`. */
-  hasMetStart(id: NodeId, boot: number): boolean {
-    return this.#cluster.met.get(id)?.start?.count === boot;
-  }
-
   /**
    * Whether the greeting proves that its sender is a member. It does if it contains this node's directory id, or if this node has met the sender
    * before. Call `refusalOf` first to check the sender's own directory id.

@@ -4,30 +4,19 @@ import { ChaosError } from '../../base/errors.ts';
 import { type Address, type Connection, formatAddress, type Network } from '../../base/network.ts';
 import type { NoticeCode, Refusal } from '../notices.ts';
 import type { NodeId } from '../protocol/messages.ts';
-import {
-  encodeFrame,
-  type Frame,
-  FrameReader,
-  type KnownDirectories,
-  newestVersion,
-  oldestVersion,
-  translated,
-} from './frames.ts';
+import { encodeFrame, type Frame, FrameReader, type KnownDirectories, newestVersion, oldestVersion } from './frames.ts';
 import {
   farewellTimeoutMs,
   type LinkTimeouts,
   maxAnswerBytes,
   maxReconnectDelayMs,
   maxRefusedDelayMs,
-  maxWaitingBytes,
   pingIntervalMs,
   reconnectDelayMs,
 } from './limits.ts';
 import { Outage, reasonOf, type Trouble, unfinished } from './outage.ts';
 import { type Greeting, quoted, shownName } from './roster.ts';
-
-/** The maximum number of frames per `write` call. Each frame is passed as a separate argument, and the number of arguments in a call is limited. */
-const framesPerWrite = 1000;
+import { SendQueue } from './send-queue.ts';
 
 export interface LinkPorts {
   readonly clock: Clock;
@@ -43,7 +32,7 @@ export interface LinkPorts {
 
 /**
  * The outbound connection to one peer. The link reconnects when the connection breaks or goes silent. Frames are flushed at the end of an event loop
- * turn. They are held until the peer has answered `hello`, so that they never reach the wrong node.
+ * turn. Large ones are paced (see `SendQueue`). They are held until the peer has answered `hello`, so that they never reach the wrong node.
  */
 export class PeerLink {
   readonly #ports: LinkPorts;
@@ -54,17 +43,10 @@ export class PeerLink {
   #turn = 0;
   #connection: Connection | null = null;
   #version = newestVersion;
-  /** Whether the greeting is unanswered, or was rejected as too new. A version 1 peer rejects a newer greeting by closing the connection without a reply. */
-  #isUnanswered = false;
-  /**
-   * Whether the peer has just answered a greeting in the old version. A peer that is killed, or a proxy in front of one that is down, also closes
-   * without a reply. So the old version is used only if the peer rejects the new one again after it has been shown to work.
-   */
-  #hasAnsweredOld = false;
+  /** The protocol version for the next connection. It is the newest one unless the peer has just asked for an older one. */
+  #nextVersion = newestVersion;
   #phase: 'waiting' | 'connecting' | 'greeting' | 'open' | 'stopped' = 'waiting';
-  /** Frames queued until the end of this event loop turn, or until the connection is open. */
-  #waiting: Uint8Array[] = [];
-  #waitingBytes = 0;
+  readonly #queue: SendQueue;
   #flushIsDue = false;
   /** The callback passed to `leave`, called once the link has stopped. While it is set, the link accepts no more frames. */
   #left: (() => void) | null = null;
@@ -88,16 +70,14 @@ export class PeerLink {
     this.#to = to;
     this.#addresses = addresses;
     this.#outage = new Outage(ports.clock, shownName(to), ports.noticeAgain);
+    this.#queue = new SendQueue(ports.clock, ports.timeouts.queueDelayMs, (what) =>
+      ports.noticeAgain(`cannot keep up with sending to ${shownName(to)}: ${what}`, 'slow-link'),
+    );
     this.#connect();
   }
 
-  /** The protocol version in which frames passed to `send` must be encoded. It may change until the connection is open. */
-  get version(): number {
-    return this.#version;
-  }
-
-  get isOpen(): boolean {
-    return this.#phase === 'open';
+  get isBacklogged(): boolean {
+    return this.#phase === 'open' && this.#queue.isBacklogged;
   }
 
   /** The reasons why the peer is not connected; empty if it is connected. */
@@ -105,14 +85,10 @@ export class PeerLink {
     return this.#outage.troubles;
   }
 
-  /** Queues a frame. Returns false if the queue is full. */
-  send(frame: Uint8Array): boolean {
+  /** Queues an encoded `message` frame, which is the same in both protocol versions. Returns false if the queue is full. */
+  send(frame: Uint8Array, isUrgent: boolean): boolean {
     if (this.#left !== null || this.#phase === 'stopped') return false;
-    const waiting = this.#waitingBytes + (this.#connection?.bufferedBytes ?? 0);
-    // If nothing is queued, accept a frame of any length.
-    if (waiting > 0 && waiting + frame.length > maxWaitingBytes) return false;
-    this.#waiting.push(frame);
-    this.#waitingBytes += frame.length;
+    if (!this.#queue.add(frame, isUrgent, this.#connection?.bufferedBytes ?? 0)) return false;
     this.#flushSoon();
     return true;
   }
@@ -156,7 +132,7 @@ export class PeerLink {
   /** Sends the queued frames, stops the link and calls `done`. Gives up after `farewellTimeoutMs`. */
   leave(done: () => void): void {
     this.#left = done;
-    if (this.#waiting.length === 0) this.stop();
+    if (this.#queue.isEmpty) this.stop();
     else if (this.#phase === 'open') this.#flush();
     else this.#farewell = this.#ports.clock.setTimer(farewellTimeoutMs, () => this.stop());
   }
@@ -175,7 +151,10 @@ export class PeerLink {
   #connect(): void {
     this.#retry?.cancel();
     this.#phase = 'connecting';
-    this.#isUnanswered = false;
+    this.#version = this.#nextVersion;
+    // The peer may be upgraded before the connection after this one.
+    this.#nextVersion = newestVersion;
+    this.#queue.reset(this.#version);
     const reader = new FrameReader(maxAnswerBytes);
     reader.version = this.#version;
     const { connectMs } = this.#ports.timeouts;
@@ -215,7 +194,6 @@ export class PeerLink {
     }
     this.#phase = 'greeting';
     connection.write(encodeFrame({ kind: 'hello', version: this.#version, ...this.#ports.greeting() }));
-    this.#isUnanswered = true;
     this.#expectAnswer(this.#ports.timeouts.silenceMs);
     this.#pingLater(connection);
   }
@@ -231,7 +209,6 @@ export class PeerLink {
   }
 
   #onFrame(connection: Connection, frame: Frame): void {
-    this.#isUnanswered = false;
     if (frame.kind === 'understands') this.#onUnderstood(frame.newest);
     else if (frame.kind === 'pong') this.#onPong(connection, frame);
     else if (frame.kind === 'refused') {
@@ -245,36 +222,18 @@ export class PeerLink {
    * connection, and the next greeting uses the peer's version.
    */
   #onUnderstood(newest: number): void {
-    if (newest >= newestVersion) return;
-    if (newest >= oldestVersion) {
-      this.#isUnanswered = true;
-      this.#hasAnsweredOld = true;
-    } else {
+    if (newest >= this.#version) return;
+    if (newest >= oldestVersion) this.#nextVersion = newest;
+    else {
       const remedy = `upgrade it first to one that understands version ${oldestVersion}`;
       this.#onRefusal(`does not speak to ${this.#where()}, whose program is too old: ${remedy}`, 'refused');
     }
   }
 
-  #speak(version: number): void {
-    const before = this.#version;
-    if (version === before) return;
-    this.#version = version;
-    this.#waiting = this.#waiting.map((frame) => translated(frame, before, version));
-    this.#waitingBytes = this.#waiting.reduce((bytes, { length }) => bytes + length, 0);
-  }
-
-  #onPong(connection: Connection, directories: KnownDirectories): void {
-    const refusal = this.#ports.answered(directories);
+  #onPong(connection: Connection, pong: Frame & { kind: 'pong' }): void {
+    const refusal = this.#ports.answered(pong);
     if (refusal !== null) {
       this.#onRefusal(`does not speak to ${refusal.who}`, refusal.code);
-      connection.close();
-      return;
-    }
-    if (this.#phase === 'greeting' && this.#version < newestVersion && !this.#hasAnsweredOld) {
-      this.#hasAnsweredOld = true;
-      this.#speak(newestVersion);
-      this.#cancelTimers();
-      this.#connect();
       connection.close();
       return;
     }
@@ -282,9 +241,9 @@ export class PeerLink {
     this.#outage.end();
     this.#delayMs = reconnectDelayMs;
     this.#refused = false;
-    if (this.#phase !== 'greeting') return;
-    this.#phase = 'open';
-    this.#flush();
+    this.#queue.acknowledged(pong.sequence);
+    if (this.#phase === 'greeting') this.#phase = 'open';
+    if (!this.#queue.isEmpty) this.#flush();
   }
 
   #onRefusal(what: string, code: NoticeCode): void {
@@ -295,7 +254,7 @@ export class PeerLink {
 
   #pingLater(connection: Connection): void {
     this.#nextPing = this.#ports.clock.setTimer(pingIntervalMs, () => {
-      connection.write(encodeFrame({ kind: 'ping' }, this.#version));
+      connection.write(this.#queue.tick());
       this.#pingLater(connection);
     });
   }
@@ -306,7 +265,6 @@ export class PeerLink {
     this.#silentMs = null;
     this.#silence = this.#ports.clock.setTimer(withinMs, () => {
       this.#silentMs = withinMs;
-      this.#isUnanswered = false;
       this.#connection?.close();
     });
   }
@@ -323,8 +281,7 @@ export class PeerLink {
   #flush(): void {
     const connection = this.#connection;
     if (this.#phase !== 'open' || connection === null) return;
-    while (this.#waiting.length > 0) connection.write(...this.#waiting.splice(0, framesPerWrite));
-    this.#waitingBytes = 0;
+    for (const frames of this.#queue.take(this.#left !== null)) connection.write(...frames);
     // If the link is shutting down (see `leave`), these were its last frames, so stop it. Closing the connection does not discard frames that have
     // already been written.
     if (this.#left !== null) this.stop();
@@ -333,10 +290,6 @@ export class PeerLink {
   #onClosed(error: ChaosError | null): void {
     if (error?.code === 'untrusted')
       this.#onRefusal(`does not connect to ${this.#where()}: ${error.message}`, 'untrusted');
-    // Every other end leads back to the newest version, because the peer may have been upgraded meanwhile.
-    const isRejected = this.#isUnanswered && error === null && this.#version === newestVersion;
-    if (!isRejected) this.#hasAnsweredOld = false;
-    this.#speak(isRejected ? oldestVersion : newestVersion);
     this.#outage.failed(this.#place(), reasonOf(this.#phase !== 'connecting', this.#silentMs, error));
     const unheard = this.#phase !== 'open' || this.#refused;
     if (unheard) this.#turn = (this.#turn + 1) % this.#addresses.length;

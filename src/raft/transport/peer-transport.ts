@@ -15,7 +15,7 @@ import type { Trouble } from './outage.ts';
 import { PeerLink } from './peer-link.ts';
 import { ReplayWindow } from './replay-window.ts';
 import { type Greeting, Roster, shownName } from './roster.ts';
-import { messageId, type Peer, type Transport, type TransportEvents } from './transport.ts';
+import { isUrgent, messageId, type Peer, type Transport, type TransportEvents } from './transport.ts';
 
 export interface PeerTransportSettings {
   readonly clusterId: string;
@@ -36,7 +36,8 @@ export interface PeerTransportSettings {
 /** State kept for another node's current process, shared by all connections from that process. */
 interface Sender {
   readonly boot: number;
-  readonly window: ReplayWindow;
+  /** Urgent messages overtake the others by any distance, so each kind has its own window. */
+  readonly windows: { readonly urgent: ReplayWindow; readonly ordered: ReplayWindow };
   /** The log id from the node's last greeting; null if the node is not bound to a log yet. */
   logId: number | null;
   /** The connection on which a duplicate message was last reported. */
@@ -58,7 +59,7 @@ export class PeerTransport implements Transport {
   readonly #directories: MetDirectories;
   readonly #links = new Map<NodeId, PeerLink>();
   /** Links that are still sending their remaining frames to removed peers. */
-  readonly #leaving = new Set<PeerLink>();
+  readonly #leaving = new Map<NodeId, PeerLink>();
   readonly #inbound = new Set<InboundConnection>();
   /** The most recent inbound connection from each admitted node. */
   readonly #admitted = new Map<NodeId, InboundConnection>();
@@ -131,6 +132,10 @@ export class PeerTransport implements Transport {
     else events.dropped(to, message, name);
   }
 
+  backlogged(): readonly NodeId[] {
+    return [...this.#links].filter(([, link]) => link.isBacklogged).map(([id]) => id);
+  }
+
   /** The cluster's log id; null until it is known. */
   get logId(): number | null {
     return this.#directories.logId;
@@ -144,15 +149,15 @@ export class PeerTransport implements Transport {
   stop(): void {
     this.#stopped = true;
     this.#listener?.close();
-    for (const link of [...this.#links.values(), ...this.#leaving]) link.stop();
+    for (const link of [...this.#links.values(), ...this.#leaving.values()]) link.stop();
     for (const connection of [...this.#inbound]) connection.close();
   }
 
   #take(to: NodeId, message: Message, number: number): boolean {
     const link = this.#links.get(to);
     if (link === undefined) return false;
-    const frame = encodeFrame({ kind: 'message', number, message }, link.version);
-    if (frame.length - headerBytes <= maxFrameBytes) return link.send(frame);
+    const frame = encodeFrame({ kind: 'message', number, message });
+    if (frame.length - headerBytes <= maxFrameBytes) return link.send(frame, isUrgent(message));
     this.#notices.notice(
       `dropped a ${message.kind} to ${to} that is longer than ${maxFrameBytes} bytes`,
       'bad-message',
@@ -167,8 +172,8 @@ export class PeerTransport implements Transport {
     for (const [id, link] of this.#links) {
       if (addresses.has(id)) continue;
       this.#links.delete(id);
-      this.#leaving.add(link);
-      link.leave(() => this.#leaving.delete(link));
+      this.#leaving.set(id, link);
+      link.leave(() => this.#leaving.delete(id));
     }
     for (const [id, ofNode] of addresses) this.#keepLink(id, ofNode);
   }
@@ -182,6 +187,8 @@ export class PeerTransport implements Transport {
     } else if (link !== undefined) {
       link.moveTo(addresses);
     } else {
+      // The peer keeps one connection from this node, so a link from before its removal would displace the new one.
+      this.#leaving.get(id)?.stop();
       const ports = {
         clock: this.#clock,
         network: this.#network,
@@ -258,14 +265,6 @@ export class PeerTransport implements Transport {
       this.#directories.refusalOfKnowing(greeting) ??
       this.#directories.refusalOfLog(greeting);
     if (mistake !== null) return mistake;
-    const link = this.#links.get(from);
-    const wasNewer = link?.isOpen === true && connection.version < link.version;
-    if (wasNewer || (greeting.startIds.length === 0 && this.#directories.hasMetStart(from, boot))) {
-      // This node has seen the sender use a newer protocol version than the one in this greeting. The sender fell back by mistake, because it took a
-      // broken connection for a rejected version. Close the connection without replying, which makes the sender switch back to the newer version.
-      connection.close();
-      return null;
-    }
     const isProved = this.#directories.isProved(greeting);
     if (!isProved && this.#roster.isPeer(from)) {
       // The sender uses a member's name, but could be an impostor, because its greeting lacks this node's directory id. Close the connection and
@@ -281,7 +280,10 @@ export class PeerTransport implements Transport {
     if (!this.#directories.hasMet(from)) this.#directories.noteClaim(from, directoryId);
     const sender = this.#senders.get(from);
     if (sender?.boot === boot) sender.logId = logId;
-    else this.#senders.set(from, { boot, logId, window: new ReplayWindow(), repeatedOn: null });
+    else {
+      const windows = { urgent: new ReplayWindow(), ordered: new ReplayWindow() };
+      this.#senders.set(from, { boot, logId, windows, repeatedOn: null });
+    }
     this.#admitted.get(from)?.close();
     this.#admitted.set(from, connection);
     // The roster holds a limited number of nodes. Admitting this node may have evicted another, which must now be refused.
@@ -383,7 +385,8 @@ export class PeerTransport implements Transport {
     const sender = present(this.#senders.get(from), 'each admitted node is a sender');
     const id = messageId(from, sender.boot, number);
     assert(this.#events !== null, 'the transport is started');
-    if (sender.window.take(number)) this.#events.received(from, message, id);
+    const window = isUrgent(message) ? sender.windows.urgent : sender.windows.ordered;
+    if (window.take(number)) this.#events.received(from, message, id);
     else if (sender.repeatedOn !== connection) {
       sender.repeatedOn = connection;
       this.#events.noticed(`dropped ${id}, which was repeated or too late`, 'bad-message', 1);

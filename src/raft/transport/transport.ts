@@ -20,6 +20,8 @@ export interface Transport {
   joinLog(logId: number | null, leader: NodeId | null): boolean;
   /** Sends a message, or drops it if the other node is neither a peer nor connected to this one. */
   send(to: NodeId, message: Message): void;
+  /** The connected peers for which messages are waiting for bandwidth. Only urgent messages reach them promptly. */
+  backlogged(): readonly NodeId[];
   stop(): void;
 }
 
@@ -40,6 +42,15 @@ export interface TransportEvents {
    * the event occurred.
    */
   noticed(what: string, code: NoticeCode, count: number): void;
+}
+
+/**
+ * Whether a message overtakes the messages that wait for bandwidth. The others keep their order: those that carry entries, snapshots or requests, and
+ * the heartbeats that refer to entries sent before them, which a follower would reject if they came early.
+ */
+export function isUrgent(message: Message): boolean {
+  if (message.kind === 'append-entries') return message.prevLogIndex === 0 && message.entries.length === 0;
+  return message.kind !== 'install-snapshot' && message.kind !== 'forward';
 }
 
 /** Returns a unique id for a message. `number` is the message's sequence number since the node started. */

@@ -66,6 +66,7 @@ export class ScriptedNode {
           done(success(undefined));
         },
         setPeers: () => undefined,
+        backlogged: () => [],
         joinLog: () => true,
         send,
         stop: () => undefined,

@@ -1,0 +1,153 @@
+import { present } from '../../base/assert.ts';
+import { type Clock, nowMs } from '../../base/clock.ts';
+import { encodeFrame, hasFlowControl, newestVersion } from './frames.ts';
+import { maxWaitingBytes, pingIntervalMs } from './limits.ts';
+import { SendWindow } from './send-window.ts';
+
+/** The maximum number of frames per `write` call. Each frame is passed as a separate argument, and the number of arguments in a call is limited. */
+const framesPerWrite = 1000;
+/** How long a link must be saturated before a notice is issued, in milliseconds. */
+const saturatedMs = 5000;
+
+/** Frames that keep their order, and their total size. */
+interface Lane {
+  readonly frames: Uint8Array[];
+  bytes: number;
+}
+
+/**
+ * The frames that wait to be sent to one peer. Urgent frames are sent at once. The others are sent in order, as fast as the `SendWindow` allows, and
+ * in fragments if they are large. An urgent frame therefore never waits for more than one window of data.
+ */
+export class SendQueue {
+  readonly #clock: Clock;
+  readonly #queueDelayMs: number;
+  readonly #saturated: (what: string) => void;
+  readonly #urgent: Lane = { frames: [], bytes: 0 };
+  readonly #ordered: Lane = { frames: [], bytes: 0 };
+  #version = newestVersion;
+  #window: SendWindow;
+  /** The number of the last frame that was split, and how much of the first ordered frame has been sent in fragments. */
+  #stream = 0;
+  #offset = 0;
+  /** The current period of saturation. `scoreMs` rises while the link is saturated and falls otherwise, and the period ends at 0. */
+  #saturation = { scoreMs: 0, elapsedMs: 0, acknowledgedBytes: 0, isReported: false };
+  #tickBytes = 0;
+
+  /** `saturated` is called with a description and a remedy, once for each period in which the link is too slow for the data. */
+  constructor(clock: Clock, queueDelayMs: number, saturated: (what: string) => void) {
+    this.#clock = clock;
+    this.#queueDelayMs = queueDelayMs;
+    this.#saturated = saturated;
+    this.#window = new SendWindow(queueDelayMs);
+  }
+
+  get isEmpty(): boolean {
+    return this.#urgent.bytes + this.#ordered.bytes === 0;
+  }
+
+  /** Whether more is waiting than the window has room for. */
+  get isBacklogged(): boolean {
+    return this.#ordered.bytes > Math.max(0, this.#window.freeBytes);
+  }
+
+  /** Prepares for a new connection. A frame that was sent in part starts again. */
+  reset(version: number): void {
+    this.#version = version;
+    this.#window = new SendWindow(this.#queueDelayMs);
+    this.#ordered.bytes += this.#offset;
+    this.#offset = 0;
+  }
+
+  /** Queues a frame. Returns false if there is no room. `bufferedBytes` is what the connection has accepted but not yet sent. */
+  add(frame: Uint8Array, isUrgent: boolean, bufferedBytes: number): boolean {
+    const lane = isUrgent ? this.#urgent : this.#ordered;
+    const waitingBytes = lane.bytes + bufferedBytes;
+    // If nothing is queued, accept a frame of any length.
+    if (waitingBytes > 0 && waitingBytes + frame.length > maxWaitingBytes) return false;
+    lane.frames.push(frame);
+    lane.bytes += frame.length;
+    return true;
+  }
+
+  /** Removes what may be sent now, and returns it as the arguments of `write` calls. `isLast` ignores the window, because the link is closing. */
+  take(isLast: boolean): Uint8Array[][] {
+    const writes: Uint8Array[][] = [];
+    const { frames } = this.#ordered;
+    const isPaced = hasFlowControl(this.#version) && !isLast;
+    const isBacklogged = this.isBacklogged;
+    let batch = this.#urgent.frames.splice(0);
+    this.#urgent.bytes = 0;
+    let taken = 0;
+    for (;;) {
+      if (isPaced && this.#window.needsPing(isBacklogged)) {
+        writes.push([...batch, this.#ping(isBacklogged)]);
+        batch = [];
+      }
+      if (taken === frames.length || (isPaced && this.#window.freeBytes <= 0)) break;
+      const frame = present(frames[taken], 'a frame is waiting');
+      batch.push(this.#nextPart(frame, isPaced ? this.#window.fragmentBytes : frame.length));
+      if (this.#offset === 0) taken++;
+    }
+    frames.splice(0, taken);
+    writes.push(batch);
+    return writes.flatMap(limited);
+  }
+
+  /** Returns the whole frame if it fits in `maxBytes`, and its next fragment otherwise. */
+  #nextPart(frame: Uint8Array, maxBytes: number): Uint8Array {
+    const offset = this.#offset;
+    const bytes = Math.min(maxBytes, frame.length - offset);
+    this.#offset = (offset + bytes) % frame.length;
+    this.#ordered.bytes -= bytes;
+    if (hasFlowControl(this.#version)) this.#window.sent(bytes);
+    if (bytes === frame.length) return frame;
+    if (offset === 0) this.#stream++;
+    return encodeFrame({
+      kind: 'fragment',
+      stream: this.#stream,
+      offset,
+      data: frame.subarray(offset, offset + bytes),
+    });
+  }
+
+  /** Handles a pong. */
+  acknowledged(sequence: number): void {
+    this.#tickBytes += this.#window.pong(sequence, nowMs(this.#clock), this.#ordered.bytes > 0);
+  }
+
+  /** Returns the periodic ping. Call this every `pingIntervalMs` while there is a connection. */
+  tick(): Uint8Array {
+    this.#window.decay();
+    // A peer that acknowledges nothing is not slow but unreachable, which has its own notice.
+    if (this.#tickBytes > 0) this.#sampleSaturation();
+    return this.#ping(this.isBacklogged);
+  }
+
+  #sampleSaturation(): void {
+    const period = this.#saturation;
+    const isSaturated = this.isBacklogged || this.#window.isCongested(nowMs(this.#clock));
+    period.scoreMs = Math.min(saturatedMs, period.scoreMs + (isSaturated ? pingIntervalMs : -pingIntervalMs));
+    period.elapsedMs += pingIntervalMs;
+    period.acknowledgedBytes += this.#tickBytes;
+    this.#tickBytes = 0;
+    if (period.scoreMs <= 0) this.#saturation = { scoreMs: 0, elapsedMs: 0, acknowledgedBytes: 0, isReported: false };
+    if (period.scoreMs < saturatedMs || period.isReported) return;
+    period.isReported = true;
+    const rate = `${((8 * period.acknowledgedBytes) / period.elapsedMs / 1000).toFixed(1)} Mbit/s`;
+    this.#saturated(
+      `the connection has been saturated at ${rate} for ${Math.round(period.elapsedMs / 1000)} s, so that node lags. Send less data, or give the link more bandwidth.`,
+    );
+  }
+
+  #ping(isBacklogged: boolean): Uint8Array {
+    const sequence = hasFlowControl(this.#version) ? this.#window.ping(nowMs(this.#clock), isBacklogged) : 0;
+    return encodeFrame({ kind: 'ping', sequence }, this.#version);
+  }
+}
+
+function limited(frames: Uint8Array[]): Uint8Array[][] {
+  const writes: Uint8Array[][] = [];
+  while (frames.length > 0) writes.push(frames.splice(0, framesPerWrite));
+  return writes;
+}
