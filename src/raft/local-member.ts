@@ -192,7 +192,8 @@ export class LocalMember implements MemberPort {
     this.#open();
     const goal = leadershipOf(to);
     const request = { type: 'transfer-leadership', to } as const;
-    const ask = () => this.#requests.askFor(goal, request, { timeoutMs, isIdempotent: true });
+    // A retry would start another transfer, and each one holds writes back for an election timeout.
+    const ask = () => this.#requests.askFor(goal, request, { timeoutMs, isIdempotent: false });
     await this.#requests.reach(goal, timeoutMs, ask);
   }
 

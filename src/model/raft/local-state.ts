@@ -70,6 +70,7 @@ export interface PlainState
     | 'applied'
     | 'durableIndex'
     | 'waitingReads'
+    | 'draining'
   > {
   readonly log: readonly Entry[];
   readonly role: PlainRole;
@@ -93,7 +94,7 @@ export function stateOf(local: RaftLocal, config: ProtocolConfig): State {
   const known = states.get(local);
   if (known !== undefined) return known;
   const { term, votedFor, log, logStart, snapshot, configurations, commitIndex, applied, role } = local.state;
-  const { hears, unsynced, termWrite, durableIndex, waitingReads } = local.state;
+  const { hears, unsynced, termWrite, durableIndex, waitingReads, draining } = local.state;
   const state: State = {
     config,
     term,
@@ -112,6 +113,7 @@ export function stateOf(local: RaftLocal, config: ProtocolConfig): State {
     unsynced: unsynced.map((lastIndex, at) => ({ write: at + 1, lastIndex })),
     durableIndex,
     waitingReads,
+    draining,
   };
   states.set(local, state);
   return state;
@@ -121,7 +123,7 @@ const states = new WeakMap<RaftLocal, State>();
 
 export function plainOfState(state: State): PlainState {
   const { term, votedFor, log, logStart, snapshot, configurations, commitIndex, applied } = state;
-  const { config, heardMs, unsynced, durableIndex, waitingReads } = state;
+  const { config, heardMs, unsynced, durableIndex, waitingReads, draining } = state;
   return {
     term,
     votedFor,
@@ -137,6 +139,7 @@ export function plainOfState(state: State): PlainState {
     termWrite: Math.max(0, state.termWrite - state.durableWrite),
     durableIndex,
     waitingReads,
+    draining,
   };
 }
 
@@ -186,6 +189,7 @@ export function afterCrash(crashed: DiskContent): RaftLocal {
     termWrite: 0,
     durableIndex: logStart.index + entries.length,
     waitingReads: [],
+    draining: null,
   };
   return {
     state,

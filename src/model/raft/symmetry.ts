@@ -39,7 +39,7 @@ export function isSymmetric({ nodes, members, changes }: RaftScope): boolean {
 }
 
 /** The fields that hold request IDs. */
-const requestFields: readonly string[] = ['requestId', 'forwarded', 'delivered'];
+const requestFields: readonly string[] = ['requestId', 'requestIds', 'forwarded', 'delivered'];
 /**
  * The fields that list all members, sorted by name. They are skipped when renaming nodes, because permuting all the names and sorting them again
  * would give the same list.

@@ -57,12 +57,25 @@ function abandonReads(context: StepContext, reads: readonly PendingRead[]): void
 }
 
 /**
- * Fails the requests that this node forwarded to its former leader. The error reports the outcome as unknown, because that leader may have appended
- * them to its log.
+ * Handles the requests that this node forwarded to its former leader. If that leader has gone silent, they fail with an unknown outcome, because it
+ * may have appended them to its log. A leader that was heard recently has probably handed over, and its responses are on their way. This node waits
+ * for them until that leader would count as silent.
  */
 export function abandonForwarded(context: StepContext, forwarded: readonly number[]): void {
-  const { id } = context.state.config;
-  for (const requestId of forwarded) answer(context, { origin: id, requestId }, indefinite('leadership-lost'));
+  if (forwarded.length === 0) return;
+  const { heardMs, draining, config } = context.state;
+  const untilMs = heardMs === null || !config.checkQuorum ? 0 : heardMs + config.minElectionTimeoutMs;
+  context.update({ draining: { requestIds: [...(draining?.requestIds ?? []), ...forwarded], untilMs } });
+}
+
+/** Fails the requests that the former leader has not responded to in time. Called after every event. */
+export function expireDraining(context: StepContext): void {
+  const { draining, heardMs, config } = context.state;
+  if (draining === null || (heardMs !== null && context.nowMs < draining.untilMs)) return;
+  context.update({ draining: null });
+  for (const requestId of draining.requestIds) {
+    answer(context, { origin: config.id, requestId }, indefinite('leadership-lost'));
+  }
 }
 
 /**

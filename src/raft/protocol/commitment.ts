@@ -6,6 +6,7 @@ import { goOnWithChange, leaveIfRemoved } from './membership.ts';
 import { type Answer, bytesOf } from './messages.ts';
 import { goOnWithReads } from './reads.ts';
 import { progressOf } from './replication.ts';
+import { tellWhenCaughtUp } from './requests.ts';
 import type { State } from './state.ts';
 import { answerTogether, type StepContext, serveWaitingReads, termAt } from './step-context.ts';
 
@@ -28,6 +29,7 @@ export function advanceCommitIndex(context: StepContext): void {
   goOnWithChange(context);
   goOnWithReads(context);
   context.replicates = true;
+  tellWhenCaughtUp(context);
   leaveIfRemoved(context);
 }
 

@@ -77,7 +77,8 @@ export function goOnWithChange(context: StepContext): void {
     // The joint configuration encodes the target membership, so any leader can complete the change, even if a different leader started it.
     use(context, settledConfiguration(current));
     lastStage(context);
-  } else if (role.change !== null && role.change.finalIndex === null && haveCaughtUp(context, role.change)) {
+  } else if (role.change?.finalIndex === null && role.transfer === null && haveCaughtUp(context, role.change)) {
+    // The change waits during a leadership transfer, because another entry would cost the target its election.
     const next = jointConfiguration(current, role.change.target);
     if (!sameConfiguration(next, current)) use(context, next);
     if (!isJoint(next)) lastStage(context);
@@ -164,8 +165,11 @@ export function leaveIfRemoved(context: StepContext): void {
   if (state.role.name !== 'leader' || !configurationCommitted(state) || isJoint(latest)) return;
   if (isVoter(latest, state.config.id)) return;
   replicateToAll(context);
+  // If a transfer has already named a successor, a second one would split the vote.
   const transferee = votersOf(latest).find((id) => progressOf(state, id).match === state.log.last);
-  if (transferee !== undefined) context.send(transferee, { kind: 'timeout-now', term: state.term });
+  if (transferee !== undefined && context.leader.transfer?.told !== true) {
+    context.send(transferee, { kind: 'timeout-now', term: state.term });
+  }
   becomeFollower(context, null);
 }
 

@@ -1,8 +1,9 @@
 import { heldByQuorum, latestConfiguration } from './configuration.ts';
 import type { NodeId } from './messages.ts';
 import { beginRound, progressOf, sendRound } from './replication.ts';
+import { isLeaving } from './requests.ts';
 import type { PendingRead } from './state.ts';
-import { answer, answerReadIndex, definite, type StepContext, serveRead } from './step-context.ts';
+import { answer, answerReadIndex, definite, type StepContext, serveRead, takeForwarded } from './step-context.ts';
 
 /**
  * Serves linearizable reads without appending a log entry (ReadIndex, dissertation, section 6.4):
@@ -16,7 +17,7 @@ export function onRead(context: StepContext, requestId: number): void {
   const { role, config, term } = context.state;
   if (role.name === 'leader') {
     registerRead(context, config.id, requestId);
-  } else if (role.name === 'follower' && role.leader !== null) {
+  } else if (role.name === 'follower' && role.leader !== null && !isLeaving(context.state, role.leader)) {
     context.send(role.leader, { kind: 'forward-read', term, requestId });
     context.updateFollower({ forwarded: [...role.forwarded, requestId] });
   } else {
@@ -30,11 +31,9 @@ export function onForwardRead(context: StepContext, origin: NodeId, requestId: n
 }
 
 export function onReadIndex(context: StepContext, requestId: number, index: number | null): void {
-  const { role, config } = context.state;
-  if (role.name !== 'follower' || !role.forwarded.includes(requestId)) return;
-  context.updateFollower({ forwarded: role.forwarded.filter((waiting) => waiting !== requestId) });
+  if (takeForwarded(context, [requestId]).size === 0) return;
   if (index !== null) serveRead(context, requestId, index);
-  else answer(context, { origin: config.id, requestId }, definite('not-leader'));
+  else answer(context, { origin: context.state.config.id, requestId }, definite('not-leader'));
 }
 
 function registerRead(context: StepContext, origin: NodeId, requestId: number): void {

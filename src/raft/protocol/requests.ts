@@ -4,7 +4,7 @@ import { startChange } from './membership.ts';
 import type { AnswerCode, ClientRequest, ClientResponse, Entry, NodeId } from './messages.ts';
 import { appendAsLeader, isFollowed, progressOf } from './replication.ts';
 import type { PendingRequest, Requester, State } from './state.ts';
-import { answer, answerTogether, definite, type StepContext } from './step-context.ts';
+import { answer, answerTogether, definite, type StepContext, takeForwarded } from './step-context.ts';
 
 /** Handles requests from this node's clients. A follower forwards them to its leader. */
 export function onRequests(context: StepContext, asked: readonly ClientRequest[]): void {
@@ -40,22 +40,21 @@ export function onForward(context: StepContext, origin: NodeId, asked: readonly 
 
 /** Relays the leader's responses to the clients. Responses are ignored if the client has stopped waiting. */
 export function onForwardAnswers(context: StepContext, answers: readonly ClientResponse[]): void {
-  const { role, config } = context.state;
-  if (role.name !== 'follower') return;
-  const forwarded = new Set(role.forwarded);
-  const awaited = answers.filter(({ requestId }) => forwarded.has(requestId));
-  const answered = new Set(awaited.map(({ requestId }) => requestId));
-  context.updateFollower({ forwarded: role.forwarded.filter((requestId) => !answered.has(requestId)) });
-  for (const { requestId, answer: theirs } of awaited) answer(context, { origin: config.id, requestId }, theirs);
+  const origin = context.state.config.id;
+  const awaited = takeForwarded(
+    context,
+    answers.map(({ requestId }) => requestId),
+  );
+  for (const { requestId, answer: theirs } of answers) {
+    if (awaited.has(requestId)) answer(context, { origin, requestId }, theirs);
+  }
 }
 
 /** Fails forwarded requests that the transport dropped. They cannot have taken effect, so the errors are definite. */
 export function onUnsent(context: StepContext, requestIds: readonly number[]): void {
   const { role, config } = context.state;
   if (role.name !== 'follower') return;
-  const unsent = new Set(requestIds);
-  const awaited = role.forwarded.filter((requestId) => unsent.has(requestId));
-  context.updateFollower({ forwarded: role.forwarded.filter((requestId) => !unsent.has(requestId)) });
+  const awaited = [...takeForwarded(context, requestIds)];
   // Choose the error code from the reason for the drop. If the leader is still a member, its send queue was full (`overloaded`). Otherwise, it has
   // been removed from the cluster (`no-leader`).
   const isMember = latestConfiguration(context.state).some(({ id }) => id === role.leader);
@@ -87,10 +86,10 @@ function forward(context: StepContext, leader: NodeId, asked: readonly ClientReq
 }
 
 /**
- * Whether the leader is being removed from the cluster. Followers do not forward requests to such a leader. It would only reject them, and it might
- * shut down before it responds at all.
+ * Whether the leader is being removed from the cluster. Followers forward neither requests nor reads to such a leader. It would reject
+ * the requests, and they disconnect from it once the removal is committed, so a response might never arrive.
  */
-function isLeaving(state: State, leader: NodeId): boolean {
+export function isLeaving(state: State, leader: NodeId): boolean {
   return leavingMembers(state).some(({ id }) => id === leader);
 }
 
@@ -187,20 +186,24 @@ function startTransfer(context: StepContext, requester: Requester, to: NodeId): 
   } else {
     context.updateLeader({ transfer: { ...requester, to, told: false } });
     context.effect({ type: 'set-timer', timer: 'election' });
-    tellWhenCaughtUp(context, to);
+    tellWhenCaughtUp(context);
   }
 }
 
 /**
- * Tells the target of a leadership transfer to start an election, if the target has the entire log by now. This leader also gives up its read lease.
- * The lease assumes that nodes refuse to vote while they hear from a leader, but in a transfer they vote anyway (dissertation, section 6.4.1).
+ * Tells the target of a leadership transfer to start an election, once the target has the entire log and that log is committed. Waiting for the
+ * commit means that no request is left with an unknown outcome.
+ *
+ * This leader also gives up its read lease. The lease assumes that nodes refuse to vote while they hear from a leader, but in a transfer they vote
+ * anyway (dissertation, section 6.4.1).
  */
-export function tellWhenCaughtUp(context: StepContext, follower: NodeId): void {
-  const { role, log, term } = context.state;
-  if (role.name !== 'leader' || role.transfer === null || role.transfer.told || role.transfer.to !== follower) return;
-  if (!isFollowed(context.state, follower) || progressOf(context.state, follower).match < log.last) return;
+export function tellWhenCaughtUp(context: StepContext): void {
+  const { role, log, term, commitIndex } = context.state;
+  if (role.name !== 'leader' || role.transfer === null || role.transfer.told || commitIndex < log.last) return;
+  const { to } = role.transfer;
+  if (!isFollowed(context.state, to) || progressOf(context.state, to).match < log.last) return;
   context.updateLeader({ transfer: { ...role.transfer, told: true }, leaseUntilMs: null });
-  context.send(follower, { kind: 'timeout-now', term });
+  context.send(to, { kind: 'timeout-now', term });
 }
 
 export function onTimeoutNow(context: StepContext, term: number): void {

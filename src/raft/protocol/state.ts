@@ -52,8 +52,6 @@ export interface Progress {
   /** The index of the last entry that is known to be durable on the follower (matchIndex, figure 2). */
   readonly match: number;
   readonly mode: SendingMode;
-  /** Whether the follower has responded since the last heartbeat. */
-  readonly answeredHeartbeat: boolean;
   /**
    * The number of quorum checks since the follower's last response. The leader runs one check per election timeout. The count stops at 2, at which
    * point the follower is considered unresponsive.
@@ -80,8 +78,6 @@ export interface SnapshotSending {
   readonly offset: number;
   /** The number of heartbeats since a snapshot chunk was last sent or acknowledged. After several heartbeats, the chunk counts as lost. */
   readonly idle: number;
-  /** The number of consecutive lost chunks. Each loss doubles the retransmission timeout, up to a limit. */
-  readonly resent: number;
 }
 
 /** The snapshot that this node is receiving from the leader or from a former leader. */
@@ -249,6 +245,8 @@ export interface State {
   /** The index of the last durable log entry. */
   readonly durableIndex: number;
   readonly waitingReads: readonly WaitingRead[];
+  /** Requests forwarded to the previous leader, which may still respond until `untilMs`. Null if there are none. See `abandonForwarded`. */
+  readonly draining: { readonly requestIds: readonly number[]; readonly untilMs: number } | null;
 }
 
 /** The state that survives a crash (figure 2, "persistent state"), including the last snapshot. */

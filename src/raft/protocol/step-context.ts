@@ -43,6 +43,7 @@ export class StepContext {
       unsynced: old.unsynced,
       durableIndex: old.durableIndex,
       waitingReads: old.waitingReads,
+      draining: old.draining,
     };
     this.state = Object.assign(copy, change);
   }
@@ -243,12 +244,24 @@ export function serveWaitingReads(context: StepContext): void {
   }
 }
 
+/** Stops waiting for responses to these forwarded requests. Returns the IDs that this node was still waiting for. */
+export function takeForwarded(context: StepContext, requestIds: readonly number[]): ReadonlySet<number> {
+  const { role, draining } = context.state;
+  const given = new Set(requestIds);
+  const taken = new Set<number>();
+  const without = (ids: readonly number[]) => ids.filter((id) => !(given.has(id) && taken.add(id)));
+  if (role.name === 'follower') context.updateFollower({ forwarded: without(role.forwarded) });
+  if (draining !== null) {
+    const left = without(draining.requestIds);
+    context.update({ draining: left.length === 0 ? null : { ...draining, requestIds: left } });
+  }
+  return taken;
+}
+
 /** Forgets forwarded requests and reads whose clients have stopped waiting. Otherwise, requests that never get a response would accumulate. */
 export function forgetRequests(context: StepContext, requestIds: readonly number[]): void {
-  const { role, waitingReads } = context.state;
+  const { waitingReads } = context.state;
   const forgotten = new Set(requestIds);
-  if (role.name === 'follower') {
-    context.updateFollower({ forwarded: role.forwarded.filter((waiting) => !forgotten.has(waiting)) });
-  }
+  takeForwarded(context, requestIds);
   context.update({ waitingReads: waitingReads.filter(({ requestId }) => !forgotten.has(requestId)) });
 }

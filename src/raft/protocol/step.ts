@@ -1,5 +1,5 @@
 import { assert, unreachable } from '../../base/assert.ts';
-import { adoptTerm } from './abandon.ts';
+import { adoptTerm, expireDraining } from './abandon.ts';
 import { onFollowerAnswer, onLeaderTimeout } from './acknowledgement.ts';
 import { advanceCommitIndex } from './commitment.ts';
 import {
@@ -15,7 +15,7 @@ import type { Effect, Event, Step, Transition } from './events.ts';
 import { onAppendEntries, onCommit } from './follower.ts';
 import type { Message, NodeId } from './messages.ts';
 import { onForwardRead, onRead, onReadIndex } from './reads.ts';
-import { onHeartbeatTimeout, onSnapshotGone, replicateToAll } from './replication.ts';
+import { onBacklog, onHeartbeatTimeout, onSnapshotGone, replicateToAll } from './replication.ts';
 import { onForward, onForwardAnswers, onRequests, onTimeoutNow, onUnsent } from './requests.ts';
 import { Sequence } from './sequence.ts';
 import { onInstallSnapshot, onSnapshotReceived, onSnapshotTakenHere } from './snapshots.ts';
@@ -32,6 +32,7 @@ export function stepTogether(state: State, events: readonly Event[]): Transition
     const before = context.state;
     context.nowMs = 'nowMs' in event ? event.nowMs : 0;
     handle(context, event);
+    expireDraining(context);
     assertInvariants(before, context.state);
   }
   if (context.replicates) replicateToAll(context);
@@ -59,6 +60,9 @@ function handle(context: StepContext, event: Event): void {
       break;
     case 'unsent':
       onUnsent(context, event.requestIds);
+      break;
+    case 'backlog':
+      onBacklog(context, event.to);
       break;
     case 'persisted':
       onPersisted(context, event.write);
@@ -102,6 +106,7 @@ export function recover(config: ProtocolConfig, durable: DurableState, nowMs: nu
     unsynced: [],
     durableIndex: log.last,
     waitingReads: [],
+    draining: null,
   };
   const effects: Effect[] = [{ type: 'configure', ...(configurations.at(-1) ?? first) }];
   if (snapshot !== null) effects.push({ type: 'restore', snapshot });

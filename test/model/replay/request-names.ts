@@ -47,7 +47,16 @@ export class RequestNames {
 
   inState(node: number, state: State): PlainState {
     const plain = plainOfState(state);
-    return { ...plain, waitingReads: plain.waitingReads.map(this.#naming(node)), role: this.#inRole(node, plain.role) };
+    const draining = plain.draining && {
+      ...plain.draining,
+      requestIds: plain.draining.requestIds.map((id) => this.#name(node, id)),
+    };
+    return {
+      ...plain,
+      draining,
+      waitingReads: plain.waitingReads.map(this.#naming(node)),
+      role: this.#inRole(node, plain.role),
+    };
   }
 
   #inRole(node: number, role: PlainRole): PlainRole {

@@ -1,6 +1,6 @@
 import { assert, present } from '../../../src/base/assert.ts';
 import type { BrokenRule } from '../../../src/checker/protocol.ts';
-import type { NodeObserver } from '../../../src/node/program/node-observer.ts';
+import type { ProtocolObserver } from '../../../src/node/program/node-observer.ts';
 import { ProtocolWatch } from '../../../src/node/rules/protocol-watch.ts';
 import type { DriverTrace } from '../../../src/raft/driver-ports.ts';
 import type { Told } from '../../../src/raft/member.ts';
@@ -58,7 +58,7 @@ export class ProtocolCluster {
   /** The rules of Raft that the nodes have broken, as the watch of simulated runs tells them. */
   readonly brokenRules: BrokenRule[] = [];
   readonly #watch = new ProtocolWatch((broken) => this.brokenRules.push(broken));
-  readonly #observers = new Map<NodeId, NodeObserver>();
+  readonly #observers = new Map<NodeId, ProtocolObserver>();
   /** Tells the watch what the caller of a request is told. */
   readonly #callers = new Map<number, (told: Told, applied: number) => void>();
   readonly #traceOf: ClusterOptions['traceOf'];

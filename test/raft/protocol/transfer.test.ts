@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { present } from '../../../src/base/assert.ts';
 import type { NodeId } from '../../../src/raft/protocol/messages.ts';
 import type { ProtocolCluster } from './cluster.ts';
-import { beat, broadcastMany, deliverOne, five, inFlight, led, roleOf, three } from './scenes.ts';
+import { beat, broadcastMany, counted, deliverOne, five, inFlight, led, roleOf, three } from './scenes.ts';
 import { cautious, members } from './setup.ts';
 
 function transfer(cluster: ProtocolCluster, name: NodeId, requestId: number, to: NodeId): void {
@@ -29,6 +30,57 @@ describe('the leadership is transferred (dissertation, section 3.10)', () => {
     beat(cluster, 'a');
     expect(cluster.leader).toBe('c');
     expect(cluster.delivered('c')).toHaveLength(9);
+  });
+
+  it('without an unknown outcome: pending requests commit first, and forwarded ones get their response', () => {
+    const cluster = led(five, { config: cautious });
+    cluster.broadcast('a', 1);
+    transfer(cluster, 'a', 100, 'c');
+    cluster.broadcast('b', 2);
+    const [forward] = cluster.network.splice(-1);
+    deliverOne(cluster, 'append-entries', 'a', 'c');
+    cluster.sync('c');
+    deliverOne(cluster, 'append-accepted', 'c', 'a');
+    expect(inFlight(cluster)).not.toContain('a>c timeout-now');
+    cluster.settle();
+    expect(cluster.leader).toBe('c');
+    expect(cluster.answers.get(1)).toMatchObject({ ok: true });
+    expect(cluster.answers.has(2)).toBe(false);
+    cluster.network.push(present(forward, 'b has forwarded its request'));
+    cluster.settle();
+    expect(cluster.answers.get(2)).toEqual({ ok: false, code: 'not-leader', definite: true });
+  });
+
+  it('and a forwarded request whose response is lost fails after an election timeout', () => {
+    const cluster = led(three, { config: cautious });
+    cluster.broadcast('b', 1);
+    cluster.drop(() => true);
+    transfer(cluster, 'a', 100, 'c');
+    cluster.pass(150);
+    expect(cluster.answers.get(1)).toEqual({ ok: false, code: 'leadership-lost', definite: false });
+  });
+
+  it('to one node only, if the leader is being removed as well', () => {
+    const cluster = led(three, { config: cautious });
+    cluster.request('a', 1, { type: 'change-membership', members: members('b', 'c') });
+    transfer(cluster, 'a', 100, 'c');
+    expect(counted(cluster, 'timeout-now', () => cluster.settle())).toBe(1);
+    expect(cluster.state('a').term).toBeLessThanOrEqual(2);
+    expect(cluster.leader).not.toBeNull();
+  });
+
+  it('without a membership change appending an entry that the target lacks', () => {
+    const cluster = led(three, { config: cautious, joining: ['d'] });
+    cluster.request('a', 1, { type: 'change-membership', members: members('a', 'b', 'c', 'd') });
+    cluster.settle(['d']);
+    transfer(cluster, 'a', 100, 'c');
+    const told = cluster.network.splice(0);
+    beat(cluster, 'a', ['b', 'c']);
+    cluster.network.push(...told);
+    cluster.settle();
+    expect(cluster.state('a').log.last).toBe(cluster.state('c').log.last);
+    expect(cluster.leader).toBe('c');
+    expect(cluster.state('a').votedFor).toBe('c');
   });
 
   it('to one that needs a snapshot first', () => {
