@@ -29,6 +29,9 @@ import { type Anomaly, type CheckerResult, counted, enumeration } from './verdic
  * - `true-answer`: an acknowledged message is delivered, and a message whose broadcast definitely failed is not.
  * - `application`: a node only discards messages that its application has saved, and stops if saving fails.
  * - `waiting-callers`: no caller waits for a response that will never arrive.
+ * - `needless-election`: no leader is deposed, and no follower times out, while a majority is healthy and connected.
+ * - `needless-error`: a call fails or ends with an unknown outcome only if a fault or the request itself explains it.
+ * - `stalled`: a node takes the steps that it can take, and healthy nodes make progress promptly.
  * - `backup`: a new cluster restored from a backup has everything that was acknowledged before the backup.
  */
 export type ProtocolRule = (typeof protocolRules)[number];
@@ -67,6 +70,9 @@ export const protocolRules = [
   'true-answer',
   'application',
   'waiting-callers',
+  'needless-election',
+  'needless-error',
+  'stalled',
   'backup',
 ] as const;
 

@@ -1,3 +1,4 @@
+import { counted } from '../checker/verdict.ts';
 import type { SwarmRun } from '../controller/swarm/worker.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import { exitStatus, exitStatusOf } from './terminal.ts';
@@ -87,12 +88,17 @@ export class SwarmTally {
 
   /**
    * Describes the coverage of the system's rare states, which are hard-to-reach states in which bugs are likely to hide. Says how many were reached
-   * and lists the others, since the runs cannot have triggered any bug that depends on those. Empty if the system defines no rare states.
+   * and lists the others, since the runs cannot have triggered any bug that depends on those. Then lists the states that at most a fifth of the runs
+   * reached, rarest first. Empty if the system defines no rare states.
    */
-  unreached(): readonly string[] {
-    const rare = this.#rareStates;
-    const never = rare.filter((state) => this.#reached.get(state) === 0);
+  coverage(): readonly string[] {
+    const rare = this.#rareStates.map((state) => ({ state, runs: this.#reached.get(state) ?? 0 }));
+    const never = rare.filter(({ runs }) => runs === 0).map(({ state }) => state);
     const count = `${rare.length - never.length} of ${rare.length} rare states were reached`;
-    return rare.length === 0 ? [] : [never.length === 0 ? count : `${count}; never: ${never.join('; ')}`];
+    const seldom = rare
+      .filter(({ runs }) => runs > 0 && 5 * runs <= this.#statuses.length)
+      .sort((a, b) => a.runs - b.runs)
+      .map(({ state, runs }) => `  in ${counted(runs, 'run')}: ${state}`);
+    return rare.length === 0 ? [] : [never.length === 0 ? count : `${count}; never: ${never.join('; ')}`, ...seldom];
   }
 }

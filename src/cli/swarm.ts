@@ -63,7 +63,7 @@ async function runAll(terminal: Terminal, wanted: SwarmArguments, interrupt: Int
   } else {
     terminal.print(`${tally.line()}${interrupted ? '; interrupted' : ''}`);
     terminal.print(`  seeds from ${wanted.firstSeed}; ${tally.demands()}`);
-    for (const line of tally.unreached()) terminal.print(`  ${line}`);
+    for (const line of tally.coverage()) terminal.print(`  ${line}`);
   }
   return status;
 }

@@ -7,6 +7,8 @@ import type { ApplicationKind } from './program/settings.ts';
 interface DrawnRun {
   readonly bug: string | null;
   readonly nemeses: readonly string[];
+  /** Whether the clients of the workload open sessions. */
+  readonly opensSessions: boolean;
   readonly messages: number;
   /** The average number of in-flight (sent but unacknowledged) log entries. */
   readonly underWay: number;
@@ -21,14 +23,14 @@ export function drawTiming(random: Random, given: GivenNodeOptions) {
 }
 
 export function drawNodeOptions(random: Random, run: DrawnRun): GivenNodeOptions {
-  const { nemeses, messages, underWay, bug } = run;
+  const { nemeses, messages, bug } = run;
   // Runs with a planted bug use the `memory` application, because the others may not include the buggy code.
   const application = bug === null ? drawApplication(random.fork('application'), nemeses) : 'memory';
-  const paddingBytes = drawPaddingBytes(random.fork('padding'), messages);
+  const paddingBytes = drawPaddingBytes(random.fork('padding'), messages, nemeses);
   return {
     ...drawLeases(random.fork('leases'), nemeses),
     snapshotEvery: drawSnapshotEvery(random.fork('snapshots'), messages, waitsForSnapshots(nemeses)),
-    limits: drawLimits(random.fork('limits'), underWay, application, waitsForSnapshots(nemeses)),
+    limits: drawLimits(random.fork('limits'), run, application),
     application,
     paddingBytes,
   };
@@ -53,11 +55,12 @@ const drawnApplications: readonly ApplicationKind[] = ['memory', 'memory', 'memo
 
 /**
  * Chooses a random limit for message padding, in bytes. Two thirds of runs use no padding. The rest use up to 3 KB, or up to 1 MB if there are few
- * enough messages to keep the run fast.
+ * enough messages to keep the run fast. Power cuts between disk calls always get padding, because only a write of several sectors can be torn.
  */
-function drawPaddingBytes(random: Random, messages: number): number {
+function drawPaddingBytes(random: Random, messages: number, nemeses: readonly string[]): number {
   const longest = [3000, ...(messages <= 1000 ? [30_000] : []), ...(messages <= 100 ? [1_000_000] : [])];
-  return random.integer(1, 3) > 1 ? 0 : random.pick(longest);
+  const tearsWrites = nemeses.some((nemesis) => nemesis.includes(':call='));
+  return random.integer(1, 3) > 1 && !tearsWrites ? 0 : random.pick(longest);
 }
 
 /**
@@ -86,29 +89,29 @@ function drawSnapshotEvery(random: Random, messages: number, isNeeded: boolean):
  * Chooses random overrides for a node's limits. Half of the runs keep the defaults. The rest use small log files, small snapshot chunks, and few
  * entries per message.
  *
- * `underWay` is the estimated number of in-flight log entries. The chosen limits leave room for more than three times that many. `inPieces` forces
- * the small limits, because with the defaults most snapshots fit in a single chunk.
+ * The chosen limits leave room for more than three times the in-flight log entries. Runs with snapshot-triggered faults or with sessions always get
+ * small limits, because with the defaults most snapshots fit in a single chunk and no session expires.
  */
 function drawLimits(
   random: Random,
-  underWay: number,
+  { nemeses, opensSessions, underWay }: DrawnRun,
   application: ApplicationKind,
-  inPieces: boolean,
 ): Partial<NodeLimits> {
-  if (random.integer(1, 2) === 1 && !inPieces) return {};
+  if (random.integer(1, 2) === 1 && !waitsForSnapshots(nemeses) && !opensSessions) return {};
   const messages = [
     { maxEntriesPerMessage: 1, maxInflightMessages: 1 },
     { maxEntriesPerMessage: 1, maxInflightMessages: 16 },
     { maxEntriesPerMessage: 3, maxInflightMessages: 2 },
+    { maxEntriesPerMessage: 4, maxInflightMessages: 4, maxBytesPerMessage: 500 },
     { maxEntriesPerMessage: 40, maxInflightMessages: 1 },
     { maxEntriesPerMessage: 200, maxInflightMessages: 4 },
   ].filter((limits) => limits.maxEntriesPerMessage * limits.maxInflightMessages > 3 * underWay);
   return {
     segmentBytes: random.pick([2000, 10_000, 50_000]),
     chunkBytes: random.pick([500, 5000]),
-    maxUncommittedBytes: random.pick([10_000, 1_000_000]),
+    maxUncommittedBytes: random.pick([1000, 10_000, 1_000_000]),
     // With the `disk` application, each node opens its own session, so the session limit must be high.
-    maxSessions: application === 'disk' ? 1000 : random.fork('sessions').pick([1, 2, 1000]),
+    maxSessions: application === 'disk' ? 1000 : random.fork('sessions').pick([1, 2, 4, 1000]),
     // If none of the reduced per-message limits can carry this run's load, keep the defaults.
     ...(messages.length === 0 ? {} : random.pick(messages)),
   };

@@ -5,6 +5,7 @@ import { parseTraceLine } from './parse-trace.ts';
 import { plantedBugs } from './program/bugs.ts';
 import type { ApplicationKind, NodeTiming } from './program/settings.ts';
 import { allRareStates } from './rare-states.ts';
+import { AvailabilityWatch } from './rules/availability-watch.ts';
 import { ProtocolWatch } from './rules/protocol-watch.ts';
 import { TraceWatch } from './rules/trace-watch.ts';
 import { hasFullSegment, logDamage, storedLog } from './simulated-log.ts';
@@ -14,21 +15,21 @@ import { RaftStory } from './story/raft-story.ts';
 import { TraceCollector } from './trace-summary.ts';
 
 /** Creates the observer for this project's Raft node. It checks Raft's invariants, detects rare states and explains traces. */
-export function raftObserver({ electionTimeoutMs }: NodeTiming, application: ApplicationKind): SystemObserver {
+export function raftObserver(timing: NodeTiming, application: ApplicationKind): SystemObserver {
   return {
-    watch: (onBroken, onStep) => {
+    watch: (onBroken, onStep, cluster) => {
       const watch = new ProtocolWatch(onBroken);
+      const availability = new AvailabilityWatch(timing, cluster, (broken) => watch.check(broken));
       return {
-        started: (node, clock, disk) =>
-          tellingSteps(
+        started: (node, clock, disk) => {
+          const protocol = watch.observer(
             node,
-            watch.observer(
-              node,
-              () => nowMs(clock),
-              () => storedLog(disk),
-            ),
-            onStep,
-          ),
+            () => nowMs(clock),
+            () => storedLog(disk),
+          );
+          return tellingSteps(node, availability.observer(node, protocol), onStep);
+        },
+        faultsChanged: (faults) => availability.faultsChanged(faults),
         leaderAmong: (nodes) => watch.leaderAmong(nodes),
         reachedStates: (disks) => watch.coverage.states(disks.some(hasFullSegment)),
       };
@@ -42,7 +43,7 @@ export function raftObserver({ electionTimeoutMs }: NodeTiming, application: App
       check: (onBroken) => new TraceWatch(onBroken),
       summarize: (node) => new TraceCollector(node),
       explain: (focus, nodes, isExact, tell) =>
-        new RaftStory(new ClusterView(nodes, isExact), electionTimeoutMs[0], focus, tell),
+        new RaftStory(new ClusterView(nodes, isExact), timing.electionTimeoutMs[0], focus, tell),
     },
   };
 }

@@ -1,4 +1,6 @@
+import type { NoticeCode } from '../raft/notices.ts';
 import { latestConfiguration } from '../raft/protocol/configuration.ts';
+import type { Event } from '../raft/protocol/events.ts';
 import type { Configuration, Entry, NodeId } from '../raft/protocol/messages.ts';
 import type { Role, State } from '../raft/protocol/state.ts';
 
@@ -86,7 +88,7 @@ type Part = keyof typeof rareStates;
 export type RareState =
   | { [P in Part]: keyof (typeof rareStates)[P] }[Part]
   | keyof typeof statesOfLives
-  | typeof fullFile;
+  | (typeof otherStates)[keyof typeof otherStates];
 
 /**
  * Rare states that are detected when a node restarts. Each predicate compares the node's last state before it went down with the state recovered from
@@ -100,18 +102,25 @@ const statesOfLives = {
     logStart.index > 0 && log.last === logStart.index && unsynced.length > 0,
 } as const;
 
-/** A rare state that is detected from the files on a node's disk. */
-const fullFile = 'a file of the log is full';
+/** Rare states that are detected from a node's files, notices and received messages. */
+const otherStates = {
+  fullFile: 'a file of the log is full',
+  tornWrite: 'a node drops a torn write when it starts',
+  afterTornWrite: 'a node that dropped a torn write appends entries and restarts again',
+  earlierTerm: 'a node that leads again gets the response to a message of its earlier term',
+} as const;
 
 export const allRareStates = [
   ...Object.values(rareStates).flatMap((states) => Object.keys(states)),
   ...Object.keys(statesOfLives),
-  fullFile,
+  ...Object.values(otherStates),
 ] as readonly RareState[];
 
 /** Records which rare states the nodes of a simulated cluster reach. */
 export class StateCoverage {
   readonly #reached = new Set<RareState>();
+  /** For each node that has dropped a torn write, its last index after that start. Null until the first step. */
+  readonly #torn = new Map<NodeId, number | null>();
   /** The rare states that no node has reached yet. */
   readonly #wanted = Object.entries(rareStates).map(([part, states]) => ({
     part: part as Part,
@@ -120,16 +129,33 @@ export class StateCoverage {
 
   /** Returns the rare states reached so far, in `allRareStates` order. Pass true for `hasFullFile` if any node has a full log file. */
   states(hasFullFile: boolean): readonly RareState[] {
-    return allRareStates.filter((state) => this.#reached.has(state) || (state === fullFile && hasFullFile));
+    return allRareStates.filter((state) => this.#reached.has(state) || (state === otherStates.fullFile && hasFullFile));
   }
 
   /**
    * Records the rare states detected when a node restarts. `last` is the node's state before it went down, and `now` is the state recovered from
    * disk.
    */
-  restarted(last: State, now: State): void {
+  restarted(node: NodeId, last: State, now: State): void {
+    const tornAt = this.#torn.get(node);
+    if (tornAt === null) this.#torn.set(node, now.log.last);
+    else if (tornAt !== undefined && last.durableIndex > tornAt) this.#reached.add(otherStates.afterTornWrite);
     for (const [name, isReached] of Object.entries(statesOfLives)) {
       if (isReached(last, now)) this.#reached.add(name as keyof typeof statesOfLives);
+    }
+  }
+
+  noticed(node: NodeId, code: NoticeCode): void {
+    if (code !== 'unfinished-write') return;
+    this.#reached.add(otherStates.tornWrite);
+    if (!this.#torn.has(node)) this.#torn.set(node, null);
+  }
+
+  received({ role, term }: State, events: readonly Event[]): void {
+    if (role.name !== 'leader') return;
+    for (const event of events) {
+      if (event.type !== 'receive' || event.message.kind !== 'append-rejected') continue;
+      if (event.message.term === term && event.message.prevLogIndex === 0) this.#reached.add(otherStates.earlierTerm);
     }
   }
 

@@ -15,7 +15,11 @@ export interface SystemObserver {
    * Watches the nodes of one simulated cluster. Calls `onBroken` once for each protocol rule that the nodes violate. Calls `onStep` when a node does
    * something that a fault can be timed to, such as starting an election or storing a snapshot.
    */
-  readonly watch?: (onBroken: (broken: BrokenRule) => void, onStep: (step: TakenStep) => void) => ClusterWatch;
+  readonly watch?: (
+    onBroken: (broken: BrokenRule) => void,
+    onStep: (step: TakenStep) => void,
+    cluster: WatchedCluster,
+  ) => ClusterWatch;
   /**
    * The names of rarely reached states in which bugs are likely to hide. A swarm (many random simulations) uses them as coverage feedback: it bases
    * further runs on the options of runs that reached such a state.
@@ -47,7 +51,23 @@ export interface TakenStep {
   readonly node: string;
 }
 
+/** Facts about a cluster that only the simulator knows. */
+export interface WatchedCluster {
+  /** The true time in milliseconds since the start of the run. */
+  readonly nowMs: () => number;
+  /** The longest time that a message and a disk call take without a fault. */
+  readonly maxLatencyMs: { readonly link: number; readonly disk: number };
+}
+
+/** The nodes that are down, stopping, paused or have a disk or clock fault, and the links that are cut or degraded. */
+export interface ActiveFaults {
+  readonly nodes: readonly string[];
+  readonly links: readonly { readonly from: string; readonly to: string }[];
+}
+
 export interface ClusterWatch {
+  /** Called whenever a fault begins or ends. */
+  faultsChanged?(faults: ActiveFaults): void;
   /** Called with a node's clock and disk when the node starts. The return value is passed to the node's program as `SimulatedMachine.watch`. */
   started(node: string, clock: Clock, disk: StoredFiles): unknown;
   /** Returns the leader among these nodes, or null if there is none. */

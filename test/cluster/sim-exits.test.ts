@@ -31,7 +31,14 @@ function alone() {
     { node: 'n1', system: raft, plan: () => plan, random: seededRandom(5) },
     host,
     prober,
-    { traceTime: null, watch: null, reached: null, notTried: () => undefined, refused: () => undefined },
+    {
+      traceTime: null,
+      watch: null,
+      reached: null,
+      faultsChanged: () => undefined,
+      notTried: () => undefined,
+      refused: () => undefined,
+    },
     (crash) => crashes.push(crash),
   );
   const disks: DiskFaults = simDisks(() => node);

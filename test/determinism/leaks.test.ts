@@ -18,6 +18,7 @@ const simulated = reachableFrom(
 const exceptions: Readonly<Record<string, string>> = {
   'base/memory/clock.ts': 'lets promise continuations run',
   'raft/checksum.ts': 'computes checksums with node:zlib, which has no other effect',
+  'raft/storage/manifest.ts': 'computes SHA-256 with node:crypto, which has no other effect',
   'raft/certificates.ts': 'writes the dates of certificates, which only real networks have',
   'system/definition.ts': 'imports nothing but types',
   'base/real/package-folder.ts': 'finds the folder of this package, once, when it is loaded',

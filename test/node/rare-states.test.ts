@@ -12,6 +12,13 @@ it('are not reached without faults and small limits', async () => {
   expect(await reachedBy({ snapshotEvery: null })).toEqual([]);
 });
 
+it('include a restart after a torn write', async () => {
+  const nemeses = ['power:target=all:call=2:every=0.6:for=0.1'];
+  expect(await reachedBy({ nemeses, paddingBytes: 30_000, timeLimitMs: 20_000, rate: 30 })).toContain(
+    'a node that dropped a torn write appends entries and restarts again',
+  );
+});
+
 it('are reached with faults and small limits, and listed in order', async () => {
   const reached = await reachedBy({
     limits: { segmentBytes: 2000, maxInflightMessages: 1 },

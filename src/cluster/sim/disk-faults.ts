@@ -12,12 +12,14 @@ export function simDisks(nodeOf: (name: string) => SimNode): DiskFaults & { mend
   };
   return {
     impair: async (fault, name, impairment) => {
-      const { impairments, host } = nodeOf(name);
+      const { impairments, host, faultsChanged } = nodeOf(name);
       host.disk.impair(fault, impairment);
       impairments.add(fault);
+      faultsChanged();
       broken.set(fault, () => {
         impairments.delete(fault);
         host.disk.mend(fault);
+        faultsChanged();
       });
     },
     flipBit: async (fault, name, share, bit) => {
@@ -30,9 +32,11 @@ export function simDisks(nodeOf: (name: string) => SimNode): DiskFaults & { mend
       if (place === null || !host.disk.flipBit(place.path, place.byte, bit)) return null;
       const flipped = { ...place, bit };
       flips.add(flipped);
+      node.faultsChanged();
       broken.set(fault, () => {
         flips.delete(flipped);
         host.disk.flipBit(place.path, place.byte, bit);
+        node.faultsChanged();
       });
       return flipped;
     },

@@ -11,8 +11,16 @@ export class LinkFaults {
   /** Each cut link's dropped-message count at the time it was cut. */
   readonly #droppedBefore = new Map<string, number>();
 
-  constructor(network: MemoryNetwork) {
+  readonly #changed: () => void;
+
+  constructor(network: MemoryNetwork, changed: () => void) {
     this.#network = network;
+    this.#changed = changed;
+  }
+
+  /** The links that are cut or degraded. */
+  faulty(): Link[] {
+    return [...this.#cuts.links(), ...[...this.#degraded.values()].flat()];
   }
 
   cut(fault: string, links: readonly Link[]): void {
@@ -21,6 +29,7 @@ export class LinkFaults {
       if (!this.#droppedBefore.has(name)) this.#droppedBefore.set(name, this.#dropped(link));
       this.#network.cut(link.from, link.to);
     }
+    this.#changed();
   }
 
   heal(fault: string): void {
@@ -28,16 +37,19 @@ export class LinkFaults {
     for (const { from, to } of links) this.#network.heal(from, to);
     const cutStill = new Set(this.#cuts.links().map(linkName));
     for (const link of links) if (!cutStill.has(linkName(link))) this.#droppedBefore.delete(linkName(link));
+    this.#changed();
   }
 
   degrade(fault: string, links: readonly Link[], condition: LinkCondition): void {
     this.#degraded.set(fault, links);
     for (const { from, to } of links) this.#network.degrade(fault, from, to, condition);
+    this.#changed();
   }
 
   restore(fault: string): void {
     for (const { from, to } of this.#degraded.get(fault) ?? []) this.#network.restore(fault, from, to);
     this.#degraded.delete(fault);
+    this.#changed();
   }
 
   healAll(): void {

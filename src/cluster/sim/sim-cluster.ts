@@ -117,6 +117,7 @@ export class SimCluster implements Cluster {
   readonly #reached = new Set<string>();
   readonly #notTried = new Set<string>();
   #clientLog = '';
+  #isStarted = false;
   #stopped = false;
 
   constructor(options: SimOptions) {
@@ -136,7 +137,7 @@ export class SimCluster implements Cluster {
     };
     this.#world = memoryWorld(random, { network: { decide }, disk: { syncLatency, readLatency } });
     this.clock = this.#world.clock;
-    this.#links = new LinkFaults(this.#world.network);
+    this.#links = new LinkFaults(this.#world.network, () => this.#faultsChanged());
     this.partitions = this.#partitionFaults();
     this.network = this.#networkFaults();
     this.power = {
@@ -149,7 +150,7 @@ export class SimCluster implements Cluster {
     };
     this.disks = simDisks((name) => this.#node(name));
     this.clocks = {
-      set: async (name, change) => this.#node(name).host.setClock(change),
+      set: async (name, change) => this.#node(name).setClock(change),
       read: async (name) => this.#node(name).host.readClock(),
     };
     this.addresses = { move: (name) => this.#move(name) };
@@ -168,7 +169,9 @@ export class SimCluster implements Cluster {
     const stepped = (step: TakenStep): void => {
       for (const listener of stepListeners) listener(step);
     };
-    const watch = watchCluster?.((broken) => this.#tell(this.#ruleListeners, broken), stepped) ?? null;
+    const maxLatencyMs = { link: maxMsOf(linkLatency), disk: Math.max(maxMsOf(syncLatency), maxMsOf(readLatency)) };
+    const watched = { nowMs: () => this.clock.nowNs() / 1e6, maxLatencyMs };
+    const watch = watchCluster?.((broken) => this.#tell(this.#ruleListeners, broken), stepped, watched) ?? null;
     const listen = (listener: (step: TakenStep) => void) => {
       stepListeners.add(listener);
       return () => void stepListeners.delete(listener);
@@ -207,6 +210,8 @@ export class SimCluster implements Cluster {
     const serving = this.#options.nodes;
     await this.#started(this.nodes.slice(serving.length));
     await this.#started(serving.filter((name) => !late.includes(name)));
+    this.#isStarted = true;
+    this.#faultsChanged();
     const { cluster: isReady, clusterTimeoutMs = defaultReadyTimeoutMs } = this.system.ready ?? {};
     if (isReady !== undefined) {
       const tested = serving.map((name) => new TestedNode(name, this, clusterTimeoutMs));
@@ -235,7 +240,7 @@ export class SimCluster implements Cluster {
     this.disks.mendAll();
     await this.directories?.undoAll();
     for (const node of this.#nodes.values()) {
-      node.host.setClock({ rate: 1, jumpMs: -node.host.wallAheadMs() });
+      node.setClock({ rate: 1, jumpMs: -node.host.wallAheadMs() });
       await this.resume(node.name);
       await this.restart(node.name);
     }
@@ -247,6 +252,7 @@ export class SimCluster implements Cluster {
     if (node.state !== 'running') return;
     node.host.pause();
     node.state = 'paused';
+    node.faultsChanged();
   }
 
   async resume(name: string): Promise<void> {
@@ -254,6 +260,7 @@ export class SimCluster implements Cluster {
     if (node.state !== 'paused') return;
     node.host.resume();
     node.state = 'running';
+    node.faultsChanged();
   }
 
   async kill(name: string): Promise<void> {
@@ -502,7 +509,11 @@ export class SimCluster implements Cluster {
     return copy;
   }
 
-  #makeMachine(name: string, program: SimulatedProgram, observers: Omit<Observers, 'refused' | 'notTried'>): SimNode {
+  #makeMachine(
+    name: string,
+    program: SimulatedProgram,
+    observers: Pick<Observers, 'traceTime' | 'watch' | 'reached'>,
+  ): SimNode {
     const refused = (error: Error): void =>
       this.#fail(
         error instanceof UsageError
@@ -514,7 +525,20 @@ export class SimCluster implements Cluster {
     const notTried = (what: string): void => void this.#notTried.add(what);
     const crashed = (crash: NodeCrash): void => this.#tell(this.#crashListeners, crash);
     const { host, network } = this.#world;
-    return new SimNode(program, host(name), network.host(name), { ...observers, refused, notTried }, crashed);
+    const faultsChanged = (): void => this.#faultsChanged();
+    return new SimNode(
+      program,
+      host(name),
+      network.host(name),
+      { ...observers, refused, notTried, faultsChanged },
+      crashed,
+    );
+  }
+
+  #faultsChanged(): void {
+    // Nodes that have yet to start for the first time have no fault.
+    const nodes = [...this.#nodes.values()].filter((node) => node.isFaulty && (node.starts > 0 || this.#isStarted));
+    this.#watch?.faultsChanged?.({ nodes: nodes.map(({ name }) => name), links: this.#links.faulty() });
   }
 
   /** Ends the simulation with an error. */
@@ -544,6 +568,10 @@ export class SimCluster implements Cluster {
     this.#mustRun();
     return present(this.#nodes.get(name), `${name} is a node of this cluster`);
   }
+}
+
+function maxMsOf(delays: Delays): number {
+  return (delays.kind === 'constant' ? delays.ns : delays.maxNs) / 1e6;
 }
 
 async function started(node: SimNode): Promise<void> {

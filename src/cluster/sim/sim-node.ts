@@ -29,6 +29,8 @@ export interface Observers {
   readonly watch: ClusterWatch | null;
   readonly reached: ((state: string) => void) | null;
   readonly notTried: (what: string) => void;
+  /** Called when `SimNode.isFaulty` may have changed. */
+  readonly faultsChanged: () => void;
   /** Called if the program uses something that the simulator does not support. Ends the simulation. */
   readonly refused: (error: Error) => void;
 }
@@ -55,6 +57,8 @@ export class SimNode {
    * is not really a cluster member, so it is neither traced nor checked against the protocol rules.
    */
   trueContent: DirectoryContent | null = null;
+  readonly faultsChanged: () => void;
+  #clockRate = 1;
   #flippedAtStart: readonly FlippedBit[] = [];
   /** The clock of the node's process. Its timers are held while the process is paused. */
   #clock: Clock | null = null;
@@ -84,7 +88,20 @@ export class SimNode {
     this.#program = program;
     this.#observers = observers;
     this.#crashed = crashed;
+    this.faultsChanged = observers.faultsChanged;
     answerProbes(this.name, prober);
+  }
+
+  /** Whether a fault affects the node now. A jump of the wall clock does not count, because it changes no timer. */
+  get isFaulty(): boolean {
+    const hasBadDisk = this.impairments.size + this.flips.size > 0 || this.trueContent !== null;
+    return this.state !== 'running' || this.#whenEnded.length > 0 || hasBadDisk || this.#clockRate !== 1;
+  }
+
+  setClock(change: Parameters<MemoryHost['setClock']>[0]): void {
+    this.host.setClock(change);
+    this.#clockRate = change.rate ?? this.#clockRate;
+    this.faultsChanged();
   }
 
   get damage(): DamageObserver | undefined {
@@ -109,6 +126,7 @@ export class SimNode {
     this.#revival = null;
     this.state = 'running';
     this.#flippedAtStart = [...this.flips];
+    this.faultsChanged();
     const failed = (error: Error): void => {
       if (this.starts === start) this.endedBy(error);
     };
@@ -178,6 +196,7 @@ export class SimNode {
   #isDead(how: string): void {
     this.state = 'dead';
     this.death = how;
+    this.faultsChanged();
     for (const tell of this.#whenEnded.splice(0)) tell();
   }
 
@@ -188,6 +207,7 @@ export class SimNode {
       return;
     }
     this.#whenEnded.push(done);
+    this.faultsChanged();
     const clock = present(this.#clock, 'a process runs');
     const { starts } = this;
     const ended = (error: Error | null): void => {

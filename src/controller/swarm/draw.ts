@@ -49,18 +49,17 @@ export function drawOptions(asked: GivenOptions, seed: number, mix: Mix = { faul
   const linkLatencyUs =
     given.linkLatencyUs ?? drawLinkLatencyUs(random.fork('link latency'), timing?.electionTimeoutMs[0]);
   const syncLatencyUs = given.syncLatencyUs ?? random.fork('sync latency').pick(syncLatenciesUs);
+  const workload = given.workload ?? (given.bug == null ? drawWorkload(random, system) : ownBug(given.bug).workload);
   const ofNodes =
     timing === null
       ? {}
       : drawNodeOptions(random, {
           bug: given.bug ?? null,
           nemeses: given.nemeses ?? nemeses,
+          opensSessions: workload === sessions.name,
           messages: (drawnRate * timeLimitMs) / 1000,
           underWay: (rate * (2 * linkLatencyUs[1] + syncLatencyUs[1])) / 1e6,
         });
-  const workload =
-    given.workload ??
-    (given.bug == null ? random.fork('workload').pick(workloadsOf(system)).name : ownBug(given.bug).workload);
   return completeOptions(
     {
       nodeCount,
@@ -78,6 +77,12 @@ export function drawOptions(asked: GivenOptions, seed: number, mix: Mix = { faul
     },
     seed,
   );
+}
+
+/** Chooses a workload. The built-in node gets `sessions` more often, because no other workload reaches its limit on sessions. */
+function drawWorkload(random: Random, system: SystemDefinition): string {
+  if (system === ownSystem && random.fork('sessions').integer(1, 10) === 1) return sessions.name;
+  return random.fork('workload').pick(workloadsOf(system)).name;
 }
 
 /**
@@ -204,6 +209,7 @@ interface DrawnFaults {
  * Otherwise, the run gets one of these, as far as the system supports them:
  * - In a third of the runs, a nemesis that attacks every newly elected leader.
  * - In a quarter of the runs, a nemesis that strikes when a node takes a particular step, such as a snapshot.
+ * - In a twelfth of the runs each, repeated power cuts in the middle of writes, and planned changes under which no call may fail.
  * - In the remaining runs, a random subset of all nemeses.
  */
 function drawNemeses(
@@ -233,9 +239,14 @@ function drawNemeses(
   // also have no `survives` list, which would restrict the faults.
   const canAim = system.status !== undefined && system.survives === undefined && nodeCount > 2;
   const moment = random.integer(1, 12);
-  if (isAlone || !canAim || moment > 7) return specs;
-  // Only the built-in system supports step-triggered faults, because other systems do not report their steps.
-  if (moment > 4) return system === ownSystem ? drawStepNemeses(random, specs) : specs;
+  // Only the built-in system reports its steps, and only its storage and availability are checked from the inside.
+  if (isAlone || !canAim || moment > (system === ownSystem ? 9 : 4)) return specs;
+  if (moment === 9) return drawPlannedChanges(random, timeLimitMs);
+  if (moment === 8) {
+    const target = random.pick(['leader', 'one', 'all']);
+    return [specOf(power.name, { target, call: random.integer(1, 4), every: 0.6, for: 0.1 })];
+  }
+  if (moment > 4) return drawStepNemeses(random, specs);
   const ofLeaders = nemesisKinds.filter(({ atLeader }) => atLeader !== undefined);
   const { name, atLeader } = random.integer(1, 2) === 1 ? partition : random.pick(ofLeaders);
   const spec = specOf(name, { ...atLeader, every: 'election' });
@@ -243,6 +254,14 @@ function drawNemeses(
   // second nemesis delays or reorders messages, because only then can an old leader's requests arrive after the next leader has taken over.
   const late = specOf(network.name, { fault: random.pick(['reorder', 'delay']), every: 1.2, for: 0.9 });
   return [[spec], [spec, random.pick(specs)], [spec, late]][random.integer(0, 2)] ?? [spec];
+}
+
+/** Chooses leadership transfers or membership changes. In half of the runs, a minority is down most of the time, which leaves a bare majority. */
+function drawPlannedChanges(random: Random, timeLimitMs: number): readonly string[] {
+  const often = { every: 1.2, for: 0.6 };
+  const changes = [specOf(transfer.name, { hops: random.pick([1, 3]), ...often }), specOf(membership.name, often)];
+  const down = specOf(kill.name, { target: 'minority', every: timeLimitMs / 1000, for: (0.9 * timeLimitMs) / 1000 });
+  return random.integer(1, 2) === 1 ? [random.pick(changes)] : [random.pick(changes), down];
 }
 
 /**

@@ -15,8 +15,10 @@ import {
   refusal,
 } from './api-context.ts';
 import { type Change, encodeCommand, isScalar, type MicroOperation, type ProcedureCall } from './commands.ts';
+import type { NodeObserver } from './node-observer.ts';
 import { decodeSnapshot } from './node-state.ts';
 import { procedures } from './procedures.ts';
+import { adminTimeoutMs } from './settings.ts';
 
 /**
  * A node's client API: JSON over HTTP, designed to be usable by hand as well (src/node/README.md).
@@ -24,11 +26,15 @@ import { procedures } from './procedures.ts';
  * An error response has a status of 400 or above and the body `{"error":{"code","message","definite"}}`. If `definite` is true, the request did not
  * take effect and never will.
  */
-export function clientApi(context: ApiContext, broken: (error: Error) => void): ApiHandler {
+export function clientApi(
+  context: ApiContext,
+  broken: (error: Error) => void,
+  watch: NodeObserver | null = null,
+): ApiHandler {
   return async (request, respond) => {
     // Wrap the response in `clock.promise` so that a simulation knows about it. The simulation lets code that awaits such a promise run before it
     // advances virtual time. It does not wait for an ordinary promise.
-    const answer = context.clock.promise<Promise<ApiResponse>>((resolve) => resolve(answerTo(context, request)));
+    const answer = context.clock.promise<Promise<ApiResponse>>((resolve) => resolve(answerTo(context, request, watch)));
     try {
       respond(await answer);
     } catch (error) {
@@ -37,14 +43,19 @@ export function clientApi(context: ApiContext, broken: (error: Error) => void): 
   };
 }
 
-async function answerTo(context: ApiContext, request: ApiRequest): Promise<ApiResponse> {
-  const route = routes[`${request.method} ${request.path.split('?', 1)[0]}`];
+async function answerTo(context: ApiContext, request: ApiRequest, watch: NodeObserver | null): Promise<ApiResponse> {
+  const name = `${request.method} ${request.path.split('?', 1)[0]}`;
+  const route = routes[name];
   if (route === undefined) return refusal(404, 'not-found', `there is ${Object.keys(routes).join(', ')}`);
+  const ended = watch?.called(name);
   try {
-    return await route(context, request);
+    const response = await route(context, request);
+    ended?.(null);
+    return response;
   } catch (error) {
-    if (error instanceof RaftError) return errorResponse(error);
-    throw error;
+    if (!(error instanceof RaftError)) throw error;
+    ended?.(error);
+    return errorResponse(error);
   }
 }
 
@@ -87,16 +98,10 @@ const status: Route = async ({ raft, state, clock }) => {
   } satisfies StatusResponse);
 };
 
-/**
- * The timeout for a membership change or leadership transfer, in milliseconds. It is shorter than the caller's own timeout, so the node never starts
- * a change after the caller has given up on it.
- */
-const timeoutMs = 2500;
-
 /** `POST /members` responds once the membership change is complete. */
 const changeMembers: Route = async ({ raft }, { body }) => {
   const members = (body ?? {}) as Membership;
-  await raft.changeMembership(members, timeoutMs);
+  await raft.changeMembership(members, adminTimeoutMs);
   return okResponse(members);
 };
 
@@ -104,7 +109,7 @@ const changeMembers: Route = async ({ raft }, { body }) => {
 const transfer: Route = async ({ raft }, { body }) => {
   const to = (body as { to?: unknown } | null | undefined)?.to;
   if (typeof to !== 'string') return refusal(400, 'bad-request', 'expected {"to":"n2"}');
-  await raft.transferLeadership(to, timeoutMs);
+  await raft.transferLeadership(to, adminTimeoutMs);
   return okResponse({ to });
 };
 
@@ -113,7 +118,7 @@ const backUp: Route = async ({ raft }, { body }) => {
   const path = (body as { path?: unknown } | null | undefined)?.path;
   if (typeof path !== 'string') return refusal(400, 'bad-request', 'expected {"path":"backup"}');
   try {
-    return okResponse(await raft.backup(path, timeoutMs));
+    return okResponse(await raft.backup(path, adminTimeoutMs));
   } catch (error) {
     const { code, message } = asChaosError(error, 'backup');
     return refusal(503, code, message);

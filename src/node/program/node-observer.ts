@@ -1,9 +1,18 @@
 import type { AnyStateMachine } from '../../raft/config.ts';
 import type { DriverTrace } from '../../raft/driver-ports.ts';
+import type { RaftError } from '../../raft/errors.ts';
 import type { RaftPorts } from '../../raft/member.ts';
+import type { NoticeCode } from '../../raft/notices.ts';
 
 /** Observes everything that a node, its callers and its application do. */
-export interface NodeObserver extends DriverTrace {
+export interface NodeObserver extends ProtocolObserver {
+  /** A call to the client API starts, such as `POST /write`. Returns the function that is told how it ends. */
+  called(route: string): (error: RaftError | null) => void;
+}
+
+/** The part of a `NodeObserver` that needs no knowledge of the active faults. */
+export interface ProtocolObserver extends DriverTrace {
+  noticed(code: NoticeCode): void;
   readonly asked: NonNullable<RaftPorts['asked']>;
   /** The state machine is about to apply a message. */
   applying(): void;

@@ -6,6 +6,7 @@ import { type Random, seededRandom } from '../../base/random.ts';
 import type { RaftConfig } from '../../raft/config.ts';
 import type { DriverTrace } from '../../raft/driver-ports.ts';
 import type { ProtocolHooks, RaftPorts, ThreadHooks } from '../../raft/member.ts';
+import type { NoticeCode } from '../../raft/notices.ts';
 import { step } from '../../raft/protocol/step.ts';
 import { Raft } from '../../raft/raft.ts';
 import { applicationOf, randomBytesUpTo, type StateAccess } from './applications.ts';
@@ -64,14 +65,18 @@ export async function startNode(settings: NodeSettings, ports: NodePorts): Promi
   const config = {
     ...raftConfig({ ...settings, members }),
     ...(stateMachine === null ? {} : { stateMachine: watch === null ? stateMachine : watched(stateMachine, watch) }),
-    ...{ onNotice: ports.log, onFailure: broken },
+    onFailure: broken,
+    onNotice: (what: string, { code }: { readonly code: NoticeCode }) => {
+      ports.log(what);
+      watch?.noticed(code);
+    },
   };
   const raft = new Raft<ChangeResult>(config, raftPorts(settings, ports));
   await raft.start();
   const messages = padded(application.started(raft), settings, raft.status().boot);
   const planTransaction = bug?.of === 'transactions' ? bug.plan : planned;
   const carryOut = bug?.of === 'procedures' ? bug.carryOut : carriedOut;
-  const api = clientApi({ clock, raft, messages, state, planTransaction, carryOut }, broken);
+  const api = clientApi({ clock, raft, messages, state, planTransaction, carryOut }, broken, watch);
   await promised(clock, (done) => ports.server.serve({ host: everyAddress, port: clientPort }, api, done));
   const { self, boot } = raft.status();
   const mode = config.thread === true ? ', with a thread' : '';

@@ -12,6 +12,11 @@ export const clientPort = 8000;
  * the client therefore learns that its request had no effect, instead of timing out with an unknown outcome.
  */
 export const requestTimeoutMs = 4000;
+/**
+ * The timeout for a membership change, leadership transfer or backup, in milliseconds. It is shorter than the caller's own timeout, so the node never
+ * starts a change after the caller has given up on it.
+ */
+export const adminTimeoutMs = 2500;
 
 /**
  * The ways in which the node's program can use the Raft library:

@@ -236,8 +236,8 @@ interface Life {
 }
 
 /** Returns the requests from this node's callers that the protocol has yet to answer and is still tracking. */
-function requestsKnownTo({ role, waitingReads, config }: State): ReadonlySet<number> {
-  const known = new Set(waitingReads.map(({ requestId }) => requestId));
+function requestsKnownTo({ role, waitingReads, draining, config }: State): ReadonlySet<number> {
+  const known = new Set([...waitingReads.map(({ requestId }) => requestId), ...(draining?.requestIds ?? [])]);
   if (role.name === 'follower') for (const requestId of role.forwarded) known.add(requestId);
   if (role.name !== 'leader') return known;
   const { pending, reads, transfer, change } = role;

@@ -75,6 +75,13 @@ export function keepsAcknowledgements(node: string, session: number, before: num
   return { rule: 'delivered-once', nodes: [node], sentence };
 }
 
+/** Reports a session that has expired, though it is among the `maxSessions` most recently used ones. */
+export function keepsSessions(node: string, lost: number | undefined, maxSessions: number): Verdict {
+  if (lost === undefined) return null;
+  const sentence = `${node} has dropped session ${lost}, though it is among the ${maxSessions} most recently used ones`;
+  return { rule: 'needless-error', nodes: [node], sentence };
+}
+
 /** Checks that an acknowledged message is delivered at the position reported to its caller. */
 export function acknowledgedMessage(node: string, position: number, isThere: boolean): Verdict {
   if (isThere) return null;

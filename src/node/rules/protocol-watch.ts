@@ -3,12 +3,13 @@ import { latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Effect, Event } from '../../raft/protocol/events.ts';
 import type { Configuration, Entry, NodeId } from '../../raft/protocol/messages.ts';
 import type { Progress, State } from '../../raft/protocol/state.ts';
-import type { NodeObserver } from '../program/node-observer.ts';
+import type { ProtocolObserver } from '../program/node-observer.ts';
 import { StateCoverage } from '../rare-states.ts';
 import { CallerWatch } from './caller-watch.ts';
 import { sameEntry } from './entries.ts';
 import { ProtocolFacts } from './facts.ts';
-import { keepsAcknowledgements, oneLease } from './promises.ts';
+import { LivenessWatch } from './liveness-watch.ts';
+import { keepsAcknowledgements, keepsSessions, oneLease } from './promises.ts';
 import {
   commitMajority,
   commitTerm,
@@ -45,10 +46,18 @@ export class ProtocolWatch {
   /** For each node, the sequence number of the write that persists its latest vote. */
   readonly #voteWrites = new Map<NodeId, number>();
 
+  /** The sessions that must be open after the entry at `index`, least recently used first. */
+  readonly #sessions = { index: 0, open: new Set<number>() };
+
   /** Calls `onBroken` at most once per rule. */
   constructor(onBroken: (rule: BrokenRule) => void) {
     this.#facts = new ProtocolFacts<Entry>(entryKind, onBroken);
     this.#callers = new CallerWatch((broken) => this.#facts.check(broken));
+  }
+
+  /** Reports a violation that was found elsewhere, unless its rule has been reported before. */
+  check(broken: BrokenRule): void {
+    this.#facts.check(broken);
   }
 
   /** Returns the leader with the highest term among these nodes, or null if none of them is a leader. */
@@ -62,8 +71,9 @@ export class ProtocolWatch {
   }
 
   /** Creates the observer for a node that is starting. `nowMs` reads the node's clock, and `storedLog` the log on its disk, if that is readable. */
-  observer(node: NodeId, nowMs: () => number, storedLog: () => KnownLog | null = () => null): NodeObserver {
+  observer(node: NodeId, nowMs: () => number, storedLog: () => KnownLog | null = () => null): ProtocolObserver {
     const steps = new StepWatch(node, nowMs(), (broken) => this.#facts.check(broken), storedLog);
+    const liveness = new LivenessWatch(node, (broken) => this.#facts.check(broken));
     this.#starting.add(node);
     this.#clocks.set(node, nowMs);
     this.#callers.starting(node);
@@ -79,8 +89,11 @@ export class ProtocolWatch {
           if (effect.type === 'send') this.#checkRefusal(node, before, after, events, effect);
         steps.stepped({ before, after, events, effects });
         this.#callers.stepped(node, before, after, events, effects);
+        liveness.stepped({ before, after, events, effects });
+        this.coverage.received(after, events);
       },
       asked: (message) => this.#callers.asked(node, message),
+      noticed: (code) => this.coverage.noticed(node, code),
       applying: () => this.#callers.applying(node),
       failed: () => this.#callers.failed(node),
       kept: (position) => this.#callers.kept(node, position),
@@ -105,7 +118,7 @@ export class ProtocolWatch {
       this.#checkEntries(node, null, now);
       return;
     }
-    this.coverage.restarted(last, now);
+    this.coverage.restarted(node, last, now);
     const { term, votedFor, durableWrite, durableIndex } = last;
     if (durableWrite >= last.termWrite) this.#facts.check(durableVote(node, { term, votedFor: null }, now));
     if (votedFor !== null && now.term === term && this.#hasStoredVote(node, last))
@@ -285,6 +298,25 @@ export class ProtocolWatch {
     for (let index = Math.max(before.commitIndex + 1, log.first); index <= commitIndex; index++)
       this.#facts.committed(node, index, log.get(index), term);
     this.#facts.delivered(node, commitIndex, after.applied.position);
+    this.#checkOpenSessions(node, after);
+  }
+
+  /** Checks that a session expires only when there are too many and it is the least recently used. */
+  #checkOpenSessions(node: NodeId, { log, commitIndex, config, applied }: State): void {
+    const { index: known, open } = this.#sessions;
+    if (known >= commitIndex || known < log.first - 1) return;
+    for (let index = known + 1; index <= commitIndex; index++) {
+      const entry = log.get(index);
+      if (entry.kind === 'session') open.add(index);
+      if (entry.kind === 'message' && entry.stamp !== null && open.delete(entry.stamp.session))
+        open.add(entry.stamp.session);
+      for (const oldest of open.size > config.maxSessions ? open : []) if (open.delete(oldest)) break;
+    }
+    this.#sessions.index = commitIndex;
+    if (open.size === 0) return;
+    const kept = new Set(applied.sessions.map(({ id }) => id));
+    const lost = [...open].find((id) => !kept.has(id));
+    this.#facts.check(keepsSessions(node, lost, config.maxSessions));
   }
 
   /**

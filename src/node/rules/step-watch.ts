@@ -15,7 +15,7 @@ import {
 } from './rules.ts';
 import { StateLog } from './state-log.ts';
 
-interface Step {
+export interface WatchedStep {
   readonly before: State;
   readonly after: State;
   readonly events: readonly Event[];
@@ -57,7 +57,7 @@ export class StepWatch {
     this.#storedLog = storedLog;
   }
 
-  stepped(step: Step): void {
+  stepped(step: WatchedStep): void {
     const { before, after, events } = step;
     this.#followEffects(step);
     this.#checkDurableIndex(step);
@@ -76,7 +76,7 @@ export class StepWatch {
       this.#check(oneChangeAtATime(this.#node, after.term, after.configurations.length - 1));
   }
 
-  #followEffects({ before, after, events, effects }: Step): void {
+  #followEffects({ before, after, events, effects }: WatchedStep): void {
     this.#durableIndex ??= before.log.last;
     for (const effect of effects) {
       if (effect.type === 'persist') this.#writes(effect.write);
@@ -102,7 +102,7 @@ export class StepWatch {
     this.#unsynced.push({ write, lastIndex: kept + entries.length });
   }
 
-  #checkDurableIndex({ before, after }: Step): void {
+  #checkDurableIndex({ before, after }: WatchedStep): void {
     for (let [next] = this.#unsynced; next !== undefined && next.write <= after.durableWrite; [next] = this.#unsynced) {
       this.#durableIndex = next.lastIndex;
       this.#unsynced.shift();
@@ -113,7 +113,7 @@ export class StepWatch {
   }
 
   /** Compares the log with the disk. Reading the disk is slow, so this is done only after a start, a truncation or a snapshot from the leader. */
-  #checkDisk({ after }: Step): void {
+  #checkDisk({ after }: WatchedStep): void {
     if (!this.#isDiskCheckDue || after.unsynced.length > 0) return;
     this.#isDiskCheckDue = false;
     const onDisk = this.#storedLog();
@@ -130,7 +130,7 @@ export class StepWatch {
     }
   }
 
-  #checkReaction(event: Event, { before, after, effects }: Step): void {
+  #checkReaction(event: Event, { before, after, effects }: WatchedStep): void {
     const restartsTimer = () => effects.some((effect) => effect.type === 'set-timer' && effect.timer === 'election');
     const breaksTimer = (what: string) => this.#check(electionTimer(this.#node, after.term, what));
     if (event.type === 'timeout' && event.timer === 'election' && before.role.name !== 'leader') {

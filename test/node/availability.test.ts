@@ -1,0 +1,64 @@
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from 'vitest';
+import { completeOptions, type GivenOptions } from '../../src/controller/options.ts';
+import { simulateRun } from '../../src/controller/simulation.ts';
+
+interface Mistake {
+  readonly name: string;
+}
+
+const root = join(import.meta.dirname, '../..');
+const { mistakes, plant } = (await import(join(root, 'bench/sim/planted.mjs'))) as {
+  readonly mistakes: readonly Mistake[];
+  readonly plant: (mistake: Mistake | undefined, folder: string) => string;
+};
+const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-availability-'));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+const transfers = 'transfer:every=0.5:for=0.2';
+const removals = 'membership:target=leader:shape=remove:every=1:for=0.5';
+
+describe('a mistake that costs only availability is found in one run', () => {
+  it.each([
+    ['transfer-abandons-forwarded', transfers, 'needless-error'],
+    ['removed-leader-names-no-successor', removals, 'needless-election'],
+    ['transfer-never-times-out', `${transfers},kill:target=one:every=2:for=1.5`, 'stalled'],
+  ])('%s', (name, nemesis, rule) => {
+    const dist = plant(
+      mistakes.find((mistake) => mistake.name === name),
+      folder,
+    );
+    const options = `--backend sim --seed 1 --time-limit 5 --rate 200 --link-latency 1ms..5ms --nemesis ${nemesis}`;
+    const words = [join(dist, 'cli/main.js'), 'run', ...options.split(' '), '--runs-dir', join(folder, 'runs')];
+    const { stdout, status } = spawnSync(process.execPath, words, { encoding: 'utf8' });
+    expect(stdout).toContain(rule);
+    expect(status).toBe(1);
+  });
+});
+
+describe('the library itself gives no call an error', () => {
+  const run = async (given: Partial<GivenOptions>) => {
+    const options = { backend: 'sim', timeLimitMs: 5000, rate: 200, linkLatencyUs: [1000, 5000], ...given } as const;
+    return await simulateRun(completeOptions(options, 1));
+  };
+
+  it('during leadership transfers', async () => {
+    const { results, operations } = await run({ nemeses: [transfers] });
+    expect(results.valid, results.summary).toBe(true);
+    expect(operations.filter(({ process, error }) => process !== 'nemesis' && error !== undefined)).toEqual([]);
+  });
+
+  it.each<[string, Partial<GivenOptions>]>([
+    ['while leaders are removed', { nemeses: [removals] }],
+    [
+      'or is blamed, if the disks are too slow for its timeouts',
+      { nemeses: [transfers], syncLatencyUs: [1000, 200_000] },
+    ],
+  ])('%s', async (_, given) => {
+    const { results } = await run(given);
+    expect(results.valid, results.summary).not.toBe(false);
+  });
+});
