@@ -26,7 +26,7 @@ import { isLong } from '../support/long.ts';
 const storedRun = (name: string): string => join(import.meta.dirname, 'stored-runs', name);
 const quick = completeOptions(
   { backend: 'sim', nodeCount: 3, nemeses: [], timeLimitMs: 1000, rate: 50, workload: 'lock' },
-  5,
+  4,
 );
 
 describe('a run turned into a script', () => {
