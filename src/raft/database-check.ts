@@ -31,6 +31,19 @@ export class DatabaseCheck {
     return this.#isLogChecked && this.#committedPosition >= this.#stored.position;
   }
 
+  /** Resolves when the check passes, in the order of the calls. Rejects if `read`, which drives the check, fails before that. */
+  passed(read: Promise<unknown>): Promise<unknown> {
+    let failed: { readonly error: unknown } | null = null;
+    read.catch((error: unknown) => {
+      failed = { error };
+      this.#waiters.check();
+    });
+    return this.#waiters.until(() => {
+      if (failed !== null) throw failed.error;
+      return this.hasPassed || null;
+    });
+  }
+
   /** Call before the effects of each step are performed. Throws `other-cluster` if the step shows that the database does not match. */
   stepped(state: State, events: readonly Event[], effects: readonly Effect[], logId: number | null): void {
     const { logId: storedLogId, position } = this.#stored;
@@ -44,9 +57,8 @@ export class DatabaseCheck {
       if (error !== null) throw error;
     }
     this.#committedPosition = state.applied.position;
-    // A leader may be unable to report the id, as in version 1 of the protocol. Waiting for it would block the node forever.
-    if (this.#isLogChecked || (logId === null && (leaderOf(state) === null || state.commitIndex === 0))) return;
-    this.#isLogChecked = true;
+    // A leader may be unable to report the id, because its log is older than such ids. Waiting for it would block the node forever.
+    this.#isLogChecked ||= logId !== null || (leaderOf(state) !== null && state.commitIndex > 0);
     this.#waiters.check();
   }
 

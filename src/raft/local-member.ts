@@ -161,15 +161,16 @@ export class LocalMember implements MemberPort {
   }
 
   ask(request: Request, options: RequestOptions): Promise<Place> {
-    const mustWait = request.type === 'broadcast' && this.#database?.hasPassed === false;
-    return mustWait ? this.#askAfterCheck(request, options) : this.#requests.ask(request, options);
+    const database = this.#database;
+    const mustWait = request.type === 'broadcast' && database?.hasPassed === false;
+    return mustWait ? this.#askAfterCheck(database, request, options) : this.#requests.ask(request, options);
   }
 
   /** Messages sent before the check could let the cluster catch up with a database that is ahead, and would then be skipped. */
-  async #askAfterCheck(request: Request, options: RequestOptions): Promise<Place> {
+  async #askAfterCheck(database: DatabaseCheck, request: Request, options: RequestOptions): Promise<Place> {
     const { clock } = this.#ports;
     const endMs = nowMs(clock) + options.timeoutMs;
-    await this.read(options.timeoutMs).catch(({ code, message, remedy, cause }: RaftError) => {
+    await database.passed(this.read(options.timeoutMs)).catch(({ code, message, remedy, cause }: RaftError) => {
       // The error is definite, because the message has not been sent.
       throw new RaftError(code, message, true, { remedy, cause });
     });

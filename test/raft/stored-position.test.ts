@@ -126,6 +126,21 @@ describe('a matching database', () => {
     expect({ uses, failures }).toEqual({ uses: ['apply 10', 'apply 11'], failures: [] });
   });
 
+  scenario('keeps the order of the messages that wait for the check', async (nodes) => {
+    const peers = at('n1', 'n2', 'n3');
+    const [n1] = (await nodes.startAll(peers)) as [Raft];
+    await fill(n1);
+    await nodes.stop('n3');
+    const n3 = await nodes.start('n3', peers, database({ position: 10, logId: n1.status().logId }).config);
+    const calls: Promise<number>[] = [];
+    for (let count = 0; count < 300; count++) {
+      calls.push(n3.broadcast(bytes('m')));
+      await sleep(nodes.clock, 0.5);
+    }
+    const positions = await Promise.all(calls);
+    expect(positions).toEqual(positions.toSorted((a, b) => a - b));
+  });
+
   it('can store the log id with its first message', async () => {
     const all = (await configs(2)) as [RaftConfig, RaftConfig];
     const [first] = (await started([
