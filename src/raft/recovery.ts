@@ -194,7 +194,10 @@ async function verifiedSource(from: Directory): Promise<Source> {
   const manifest = await verifyManifest(from);
   const boot = await readBoot(from);
   if (manifest === null && boot?.owner.id === nobody.id) {
-    throw corruptBackup(from.pathOf(manifestName), 'is missing: the backup or its copy was not completed');
+    throw corruptBackup(
+      from.pathOf(manifestName),
+      'is missing: the backup or its copy was not completed, or the backup is older than manifests',
+    );
   }
   if (boot !== null) return { ...boot, manifest };
   const what = `is not the directory of a node or a complete backup: it has neither boot nor ${manifestName}`;

@@ -53,7 +53,9 @@ export async function verifyManifest(backup: Directory): Promise<Manifest | null
     if (actual.bytes !== bytes) throw corruptBackup(path, `has ${actual.bytes} bytes, but was backed up with ${bytes}`);
     if (actual.sha256 !== sha256) throw corruptBackup(path, 'has changed since the backup: its checksum differs');
   }
-  const stray = names.find((name) => name !== manifestName && !found.files.some((file) => file.name === name));
+  const stray = names.find(
+    (name) => name !== manifestName && name !== 'lost+found' && !found.files.some((file) => file.name === name),
+  );
   if (stray !== undefined) throw corruptBackup(backup.pathOf(stray), 'does not belong to the backup');
   return found;
 }

@@ -129,7 +129,9 @@ export class SegmentedLog {
   }
 
   #prepareNextSegment(): void {
-    if (this.#next !== null || this.#making || this.#current.end < this.#segmentBytes / 2) return;
+    const { end } = this.#current;
+    // Only the last segment may be empty, and the header alone fills half of a small one.
+    if (this.#next !== null || this.#making || end < this.#segmentBytes / 2 || end === segmentHeaderBytes) return;
     this.#making = true;
     const finish = this.#work.begin();
     makeSegment(this.#directory, this.#current.number + 1).then(
