@@ -200,10 +200,14 @@ export class RaftDriver {
    * timeout, so it still resets the election timer.
    */
   #onTimeout(timer: TimerName): void {
-    const { clock, transport } = this.#ports;
-    this.#inbox.unshift({ type: 'timeout', timer, nowMs: nowMs(clock) });
-    if (timer === 'heartbeat') for (const to of transport.backlogged()) this.#inbox.push({ type: 'backlog', to });
+    this.#inbox.unshift({ type: 'timeout', timer, nowMs: nowMs(this.#ports.clock) });
+    if (timer === 'heartbeat') this.#inbox.push(...this.#backlogs());
     this.#turnSoon();
+  }
+
+  #backlogs(): Event[] {
+    const { clock, transport } = this.#ports;
+    return transport.backlogged().map((to) => ({ type: 'backlog', to, nowMs: nowMs(clock) }));
   }
 
   #dispatch(event: Event): void {
@@ -221,6 +225,10 @@ export class RaftDriver {
   #turn(): void {
     this.#turnIsDue = false;
     const events = this.#inbox.splice(0);
+    const drainsUntilMs = this.#state?.draining?.untilMs;
+    const marginMs = this.#settings.config.minElectionTimeoutMs * 0.9;
+    if (drainsUntilMs !== undefined && nowMs(this.#ports.clock) > drainsUntilMs - marginMs)
+      events.unshift(...this.#backlogs());
     const asked = this.#asked.take(this.#state?.role.name === 'leader', (requestId) => this.#waiting.has(requestId));
     if (asked.length > 0) events.push({ type: 'request', asked });
     const reads = this.#waiting.takeReads();

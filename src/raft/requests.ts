@@ -63,8 +63,10 @@ export class Requests {
 
   /** Sends a request to the leader, retrying while there is none. See `retried`. */
   ask(request: Request, options: RequestOptions): Promise<Place> {
-    const payloadBytes = request.type === 'broadcast' ? request.payload.length : 0;
-    return this.#retried({ ...options, payloadBytes }, (leftMs) => this.#attempt(request, leftMs));
+    const { timeoutMs, isIdempotent } = options;
+    const isRepeated = isIdempotent && request.type === 'broadcast';
+    const sized = isRepeated ? { timeoutMs, isIdempotent, payloadBytes: request.payload.length } : options;
+    return this.#retried(sized, (leftMs) => this.#attempt(request, leftMs));
   }
 
   read(timeoutMs: number): Promise<Place> {

@@ -18,6 +18,7 @@ async function onSlowLinks(
     readonly limit: (from: Raft, to: Raft, mbit: number) => void;
     readonly timed: (act: () => Promise<unknown>) => Promise<number>;
   }) => Promise<void>,
+  transfers = 0,
 ): Promise<void> {
   const world = memoryWorld(1);
   const peers = Object.fromEntries(names.map((name) => [name, `${name}:7000`]));
@@ -45,7 +46,8 @@ async function onSlowLinks(
       const rafts = all.toSorted((a, b) => leads(b) - leads(a)) as [Raft, Raft, Raft];
       const { term } = rafts[0].status();
       await scenario({ rafts, world, notices, limit, timed });
-      for (const raft of rafts) expect(raft.status(), 'there was no election').toMatchObject({ term });
+      for (const raft of rafts)
+        expect(raft.status(), 'there was no election').toMatchObject({ term: term + transfers });
     })(),
   );
 }
@@ -80,6 +82,36 @@ describe('a message of 4 MiB', () => {
       expect(await timed(() => slow.read())).toBeLessThan(36_000);
       expect(notices).toEqual(['slow-link']);
     }));
+
+  it('causes no election if a fast link drops to 10 Mbit/s', () =>
+    onSlowLinks(async ({ rafts: [leader, one, other], limit }) => {
+      await leader.broadcast(new Uint8Array(4 * MiB));
+      for (const follower of [one, other]) limit(leader, follower, 10);
+      await leader.broadcast(new Uint8Array(4 * MiB));
+    }));
+
+  it('arrives although the connection breaks more often than the message takes', () =>
+    onSlowLinks(async ({ rafts: [leader, slow], world, limit }) => {
+      const [from, to] = [leader.status().self, slow.status().self];
+      limit(leader, slow, 10);
+      await leader.broadcast(new Uint8Array(4 * MiB));
+      for (let cuts = 0; cuts < 4; cuts++) {
+        await sleep(world.clock, 2000);
+        world.network.cut(from, to);
+        await sleep(world.clock, 1300);
+        world.network.heal(from, to);
+      }
+      expect(slow.status().position).toBe(1);
+    }));
+
+  it('keeps a known outcome if the leadership is transferred while it is forwarded', () =>
+    onSlowLinks(async ({ rafts: [leader, one, other], world, limit }) => {
+      limit(one, leader, 20);
+      const position = one.broadcast(new Uint8Array(4 * MiB));
+      await sleep(world.clock, 300);
+      await leader.transferLeadership(other.status().self);
+      expect(await position).toBe(1);
+    }, 1));
 
   it('still fills a link whose latency has grown', () =>
     onSlowLinks(async ({ rafts: [leader], world, timed }) => {

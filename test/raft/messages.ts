@@ -178,9 +178,10 @@ const frames: Table<Frame> = {
   }),
   message: framed(message),
   ping: fc.record({ kind: is('ping'), sequence: number }),
-  fragment: fc.record({ kind: is('fragment'), stream: number, offset: number, data: fc.uint8Array() }),
+  fragment: fc.record({ kind: is('fragment'), stream: number, offset: number, bytes: fc.nat(100_000) }),
   pong: fc.record({
     kind: is('pong'),
+    fragments: fc.option(fc.record({ stream: number, offset: number })),
     sequence: number,
     directoryId: number,
     ofOthers: fc.array(fc.tuple(name, number)).map((directories) => new Map(directories)),

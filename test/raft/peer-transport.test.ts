@@ -174,7 +174,7 @@ describe('who is let in', () => {
     ['a second hello', bytesOf(hello, hello, word), /an unexpected hello/],
     [
       'a pong',
-      bytesOf(hello, { kind: 'pong', sequence: 0, directoryId: 0, ofOthers: new Map() }, word),
+      bytesOf(hello, { kind: 'pong', sequence: 0, fragments: null, directoryId: 0, ofOthers: new Map() }, word),
       /an unexpected pong/,
     ],
     ['a broken frame', broken, /broken frame/],

@@ -123,7 +123,13 @@ const recorded: readonly (readonly [hex: string, frame: Frame])[] = [
   ],
   [
     '1b00000064e7ebaa03cb04fb711f01000001000000020000006e32caf3c8f4e5000000',
-    { kind: 'pong', sequence: 0, directoryId: 1_234_567_890_123, ofOthers: new Map([['n2', 987_654_321_098]]) },
+    {
+      kind: 'pong',
+      sequence: 0,
+      fragments: null,
+      directoryId: 1_234_567_890_123,
+      ofOthers: new Map([['n2', 987_654_321_098]]),
+    },
   ],
   ['01000000a18e0c3c02', { kind: 'ping', sequence: 0 }],
   ['0f000000b59cbc2004090000006e6f206d656d62657201', { kind: 'refused', reason: 'no member', isRemoved: true }],
@@ -196,7 +202,7 @@ describe('the version of a connection', () => {
   it('stays the newest if a greeting was cut off, as by a proxy whose node is still down', async () => {
     const world = memoryWorld(1, { network: { splitOneIn: 0 } });
     const { network } = world.host('b').start();
-    const pong = encodeFrame({ kind: 'pong', sequence: 0, directoryId: 1, ofOthers: new Map() });
+    const pong = encodeFrame({ kind: 'pong', sequence: 0, fragments: null, directoryId: 1, ofOthers: new Map() });
     const versions: number[] = [];
     const accept = (connection: Connection) => {
       const reader = new FrameReader(maxFrameBytes);

@@ -68,6 +68,13 @@ export function abandonForwarded(context: StepContext, forwarded: readonly numbe
   context.update({ draining: { requestIds: [...(draining?.requestIds ?? []), ...forwarded], untilMs } });
 }
 
+/** Waits longer for the former leader, because a large request may still be on its way there. */
+export function extendDraining(context: StepContext): void {
+  const { draining, config } = context.state;
+  if (draining !== null)
+    context.update({ draining: { ...draining, untilMs: context.nowMs + config.minElectionTimeoutMs } });
+}
+
 /** Fails the requests that the former leader has not responded to in time. Called after every event. */
 export function expireDraining(context: StepContext): void {
   const { draining, heardMs, config } = context.state;

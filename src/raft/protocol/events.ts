@@ -15,8 +15,8 @@ export type Event =
   | { readonly type: 'give-up'; readonly requestIds: readonly number[] }
   /** The transport dropped these forwarded requests, so they will never reach the leader. */
   | { readonly type: 'unsent'; readonly requestIds: readonly number[] }
-  /** A heartbeat is due, and earlier messages to node `to` are still waiting for bandwidth. */
-  | { readonly type: 'backlog'; readonly to: NodeId }
+  /** Messages to node `to` are waiting for bandwidth. Reported when a heartbeat is due, and before `State.draining` expires. */
+  | { readonly type: 'backlog'; readonly to: NodeId; readonly nowMs: number }
   /** All writes up to and including `write` are durable. */
   | { readonly type: 'persisted'; readonly write: number }
   /** This snapshot is now durable. It came from either the local application or the leader. */

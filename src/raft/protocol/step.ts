@@ -1,5 +1,5 @@
 import { assert, unreachable } from '../../base/assert.ts';
-import { adoptTerm, expireDraining } from './abandon.ts';
+import { adoptTerm, expireDraining, extendDraining } from './abandon.ts';
 import { onFollowerAnswer, onLeaderTimeout } from './acknowledgement.ts';
 import { advanceCommitIndex } from './commitment.ts';
 import {
@@ -62,6 +62,7 @@ function handle(context: StepContext, event: Event): void {
       onUnsent(context, event.requestIds);
       break;
     case 'backlog':
+      extendDraining(context);
       onBacklog(context, event.to);
       break;
     case 'persisted':

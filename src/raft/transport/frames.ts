@@ -4,7 +4,7 @@ import { ChaosError } from '../../base/errors.ts';
 import { checksum } from '../checksum.ts';
 import { directoryIds, nodeStart } from '../codec/directories.ts';
 import { message } from '../codec/messages.ts';
-import { type Codec, constant, flag, list, oneOf, optional, payload, text, u53 } from '../codec/values.ts';
+import { type Codec, constant, flag, list, oneOf, optional, text, u53 } from '../codec/values.ts';
 import type { Message, NodeId } from '../protocol/messages.ts';
 import type { Greeting } from './roster.ts';
 
@@ -34,12 +34,23 @@ export type Frame =
   | ({ readonly kind: 'hello'; readonly version: number } & Greeting)
   | { readonly kind: 'message'; readonly number: number; readonly message: Message }
   | { readonly kind: 'ping'; readonly sequence: number }
-  | ({ readonly kind: 'pong'; readonly sequence: number } & KnownDirectories)
+  /** `fragments` says how much of the last fragmented frame has arrived, so that a new connection can continue it. */
+  | ({
+      readonly kind: 'pong';
+      readonly sequence: number;
+      readonly fragments: FragmentPosition | null;
+    } & KnownDirectories)
   /** `isRemoved` is true if the receiver of this frame is no longer a member. */
   | { readonly kind: 'refused'; readonly reason: string; readonly isRemoved: boolean }
   | { readonly kind: 'understands'; readonly newest: number }
-  /** A part of an encoded `message` frame. `offset` is its position in that frame, and `stream` tells the frames of a connection apart. */
-  | { readonly kind: 'fragment'; readonly stream: number; readonly offset: number; readonly data: Uint8Array };
+  /** Announces a part of an encoded `message` frame. Its `bytes` follow outside of any frame, so they are neither copied nor checksummed again. */
+  | ({ readonly kind: 'fragment'; readonly bytes: number } & FragmentPosition);
+
+/** An offset in a frame that is sent in fragments. `stream` tells the frames of one sender apart. */
+export interface FragmentPosition {
+  readonly stream: number;
+  readonly offset: number;
+}
 
 /** Whether a protocol version has fragments and numbered pings. Without them, messages are sent whole and without a window. */
 export function hasFlowControl(version: number): boolean {
@@ -60,6 +71,12 @@ const u32: Codec<number> = {
   read: (reader) => reader.u32(),
 };
 
+const fragmentPosition: Codec<FragmentPosition> = {
+  leastBytes: 2 * u53.leastBytes,
+  write: (writer, { stream, offset }) => void writer.u53(stream).u53(offset),
+  read: (reader) => ({ stream: reader.u53(), offset: reader.u53() }),
+};
+
 const toDirectoryId = optional(u53);
 const startIds = list(u53);
 const toStart = optional(nodeStart);
@@ -69,6 +86,7 @@ const clientAddress = optional(text);
 /** Returns the frame codec for a protocol version. Fields that do not exist in that version decode to a constant. */
 function codecOf(version: number): Codec<Frame> {
   const sequence = hasFlowControl(version) ? u53 : constant(0);
+  const fragments = hasFlowControl(version) ? optional(fragmentPosition) : constant(null);
   return oneOf<Frame, 'kind'>('kind', {
     hello: (take) => ({
       kind: 'hello',
@@ -88,10 +106,16 @@ function codecOf(version: number): Codec<Frame> {
     }),
     message: (take) => ({ kind: 'message', number: take(u53), message: take(message) }),
     ping: (take) => ({ kind: 'ping', sequence: take(sequence) }),
-    pong: (take) => ({ kind: 'pong', directoryId: take(u53), ofOthers: take(directoryIds), sequence: take(sequence) }),
+    pong: (take) => ({
+      kind: 'pong',
+      directoryId: take(u53),
+      ofOthers: take(directoryIds),
+      sequence: take(sequence),
+      fragments: take(fragments),
+    }),
     refused: (take) => ({ kind: 'refused', reason: take(text), isRemoved: take(flag) }),
     understands: (take) => ({ kind: 'understands', newest: take(u32) }),
-    fragment: (take) => ({ kind: 'fragment', stream: take(u53), offset: take(u53), data: take(payload) }),
+    fragment: (take) => ({ kind: 'fragment', stream: take(u53), offset: take(u53), bytes: take(u32) }),
   });
 }
 const codecs = [codecOf(oldestVersion), codecOf(newestVersion)] as const;
@@ -136,6 +160,11 @@ export class FrameReader {
     this.maxBodyBytes = maxBodyBytes;
   }
 
+  /** Whether a frame has arrived only in part. */
+  get isWithinFrame(): boolean {
+    return this.#begunBytes > 0;
+  }
+
   push(piece: Uint8Array): void {
     assert(this.#at === this.#piece.length, 'all frames of a piece are taken before the next piece');
     this.#piece = piece;
@@ -155,6 +184,13 @@ export class FrameReader {
     }
     this.#at += length;
     return decodeFrame(bytes, start, start + length, this.version);
+  }
+
+  /** Removes up to `maxBytes` that follow the last frame from the current piece. */
+  raw(maxBytes: number): Uint8Array {
+    const bytes = this.#piece.subarray(this.#at, this.#at + maxBytes);
+    this.#at += bytes.length;
+    return bytes;
   }
 
   #nextInPieces(): Frame | null {

@@ -7,7 +7,13 @@ import { encodeFrame, type Frame, FrameReader, type KnownDirectories, newestVers
 import { greetingTimeoutMs, maxFrameBytes, maxGreetingBytes, maxUnreadAnswerBytes, pingIntervalMs } from './limits.ts';
 import { type Greeting, shownName } from './roster.ts';
 
+/** The frame that is arriving from a node in fragments. It outlives a connection. `offset` is that of the next fragment. */
+export interface Reassembly {
+  current: { readonly stream: number; readonly reader: FrameReader; offset: number } | null;
+}
+
 export interface InboundEvents {
+  reassembly(connection: InboundConnection): Reassembly;
   /**
    * Decides whether to accept a node that has sent its greeting. If this method returns no refusal, the implementation must call `accept` once the
    * node is allowed to send messages.
@@ -33,8 +39,8 @@ export class InboundConnection {
   #from: NodeId | null = null;
   #isAccepted = false;
   #ended = false;
-  /** The frame that is arriving in fragments, and the offset of its next fragment. */
-  #fragmented: { readonly stream: number; readonly reader: FrameReader; offset: number } | null = null;
+  /** The rest of the fragment whose bytes are arriving. */
+  #fragment = { stream: 0, offset: 0, bytes: 0 };
   #pingSequence = 0;
   #isPongDue = false;
   #pongMs = 0;
@@ -82,17 +88,18 @@ export class InboundConnection {
 
   #onReceived(bytes: Uint8Array): void {
     if (this.#ended) return;
-    this.#read(this.#reader, bytes);
-    // Bytes that arrive prove that the connection is alive, even if the next ping is still behind them.
-    if (nowMs(this.#clock) - this.#pongMs > 2 * pingIntervalMs) this.#answerSoon();
-  }
-
-  #read(reader: FrameReader, bytes: Uint8Array): void {
-    reader.push(bytes);
-    for (let frame = this.#next(reader); frame !== null; frame = this.#next(reader)) {
-      if (reader === this.#reader || frame.kind === 'message') this.#onFrame(frame);
-      else this.#reject(`a ${frame.kind} in fragments`);
+    this.#reader.push(bytes);
+    while (this.#readFragment()) {
+      const frame = this.#next(this.#reader);
+      if (frame === null) break;
+      this.#onFrame(frame);
     }
+    // Bytes that arrive prove that the connection is alive, even if the next ping is still behind a large frame.
+    if (
+      (this.#fragment.bytes > 0 || this.#reader.isWithinFrame) &&
+      nowMs(this.#clock) - this.#pongMs > 2 * pingIntervalMs
+    )
+      this.#answerSoon();
   }
 
   #next(reader: FrameReader): Frame | null {
@@ -113,22 +120,37 @@ export class InboundConnection {
   #onFrame(frame: Frame): void {
     if (this.#from === null) this.#onFirst(frame);
     else if (frame.kind === 'message') this.#events.received(frame, this);
-    else if (frame.kind === 'fragment') this.#onFragment(frame);
+    else if (frame.kind === 'fragment') this.#fragment = frame;
     else if (frame.kind === 'ping') {
       this.#pingSequence = Math.max(this.#pingSequence, frame.sequence);
       this.#answerSoon();
     } else this.#reject(`${shownName(this.#from)}, which sent an unexpected ${frame.kind}`);
   }
 
-  /** Reassembles a message. If one of its fragments is lost or out of order, the whole message is lost. */
-  #onFragment({ stream, offset, data }: Frame & { kind: 'fragment' }): void {
-    if (offset === 0 && stream > (this.#fragmented?.stream ?? 0)) {
-      this.#fragmented = { stream, offset, reader: new FrameReader(maxFrameBytes) };
+  /**
+   * Passes on the bytes of the current fragment, and returns whether it is complete. If a fragment is lost or out of order, its whole message is lost.
+   */
+  #readFragment(): boolean {
+    const { stream, offset, bytes } = this.#fragment;
+    if (bytes === 0) return true;
+    const data = this.#reader.raw(bytes);
+    this.#fragment = { stream, offset: offset + data.length, bytes: bytes - data.length };
+    const reassembly = this.#events.reassembly(this);
+    if (offset === 0 && stream > (reassembly.current?.stream ?? 0)) {
+      reassembly.current = { stream, offset, reader: new FrameReader(maxFrameBytes) };
     }
-    const fragmented = this.#fragmented;
-    if (fragmented?.stream !== stream || fragmented.offset !== offset) return;
-    fragmented.offset += data.length;
-    this.#read(fragmented.reader, data);
+    const { current } = reassembly;
+    if (current?.stream === stream && current.offset === offset) {
+      current.offset += data.length;
+      current.reader.push(data);
+      for (let frame = this.#next(current.reader); frame !== null; frame = this.#next(current.reader)) {
+        if (frame.kind === 'message') this.#events.received(frame, this);
+        else this.#reject(`a ${frame.kind} in fragments`);
+      }
+      // After a malformed frame the reader is unusable.
+      if (this.#ended) reassembly.current = null;
+    }
+    return data.length === bytes;
   }
 
   #onFirst(frame: Frame): void {
@@ -171,9 +193,12 @@ export class InboundConnection {
 
   #answer(): void {
     this.#pongMs = nowMs(this.#clock);
-    const unread = this.#connection.bufferedBytes > maxUnreadAnswerBytes;
-    if (unread) this.#reject(`${shownName(this.#from ?? '')}, which does not read its answers`);
-    else this.#write({ kind: 'pong', sequence: this.#pingSequence, ...this.#events.directories() });
+    if (this.#connection.bufferedBytes > maxUnreadAnswerBytes) {
+      this.#reject(`${shownName(this.#from ?? '')}, which does not read its answers`);
+      return;
+    }
+    const fragments = this.#events.reassembly(this).current;
+    this.#write({ kind: 'pong', sequence: this.#pingSequence, fragments, ...this.#events.directories() });
   }
 
   #write(frame: Frame): void {

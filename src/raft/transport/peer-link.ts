@@ -28,6 +28,8 @@ export interface LinkPorts {
   /** Reports a notice, even if the same one was reported before. */
   readonly noticeAgain: (what: string, code: NoticeCode) => void;
   readonly timeouts: LinkTimeouts;
+  /** Returns the number for the next frame that is sent in fragments. It increases for as long as this node runs. */
+  readonly nextStream: () => number;
 }
 
 /**
@@ -70,7 +72,7 @@ export class PeerLink {
     this.#to = to;
     this.#addresses = addresses;
     this.#outage = new Outage(ports.clock, shownName(to), ports.noticeAgain);
-    this.#queue = new SendQueue(ports.clock, ports.timeouts.queueDelayMs, (what) =>
+    this.#queue = new SendQueue(ports.clock, ports.timeouts.queueDelayMs, ports.nextStream, (what) =>
       ports.noticeAgain(`cannot keep up with sending to ${shownName(to)}: ${what}`, 'slow-link'),
     );
     this.#connect();
@@ -242,7 +244,10 @@ export class PeerLink {
     this.#delayMs = reconnectDelayMs;
     this.#refused = false;
     this.#queue.acknowledged(pong.sequence);
-    if (this.#phase === 'greeting') this.#phase = 'open';
+    if (this.#phase === 'greeting') {
+      this.#phase = 'open';
+      this.#queue.resume(pong.fragments);
+    }
     if (!this.#queue.isEmpty) this.#flush();
   }
 

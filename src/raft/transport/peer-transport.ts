@@ -8,7 +8,7 @@ import { type NoticeCode, Notices, type Refusal } from '../notices.ts';
 import type { Message, NodeId } from '../protocol/messages.ts';
 import { defaultTiming, type Timing } from '../timers.ts';
 import { encodeFrame, type Frame, headerBytes, type KnownDirectories } from './frames.ts';
-import { InboundConnection, type InboundEvents } from './inbound-connection.ts';
+import { InboundConnection, type InboundEvents, type Reassembly } from './inbound-connection.ts';
 import { linkTimeouts, maxFrameBytes, maxUnidentified } from './limits.ts';
 import { type DirectoryMemory, MetDirectories } from './met-directories.ts';
 import type { Trouble } from './outage.ts';
@@ -34,7 +34,7 @@ export interface PeerTransportSettings {
 }
 
 /** State kept for another node's current process, shared by all connections from that process. */
-interface Sender {
+interface Sender extends Reassembly {
   readonly boot: number;
   /** Urgent messages overtake the others by any distance, so each kind has its own window. */
   readonly windows: { readonly urgent: ReplayWindow; readonly ordered: ReplayWindow };
@@ -68,6 +68,7 @@ export class PeerTransport implements Transport {
   #events: TransportEvents | null = null;
   #listener: Listener | null = null;
   #lastNumber = 0;
+  #lastStream = 0;
   #stopped = false;
 
   constructor(clock: Clock, network: Network, settings: PeerTransportSettings, directories: DirectoryMemory) {
@@ -199,6 +200,7 @@ export class PeerTransport implements Transport {
         answered: (directories: KnownDirectories) => this.#onAnswered(id, directories),
         notice: (what: string, code: NoticeCode) => this.#notices.notice(what, code),
         noticeAgain: (what: string, code: NoticeCode) => this.#events?.noticed(what, code, 1),
+        nextStream: () => ++this.#lastStream,
         timeouts: linkTimeouts(this.#settings.electionTimeoutMs ?? defaultTiming.electionTimeoutMs),
       };
       this.#links.set(id, new PeerLink(ports, id, addresses));
@@ -243,6 +245,7 @@ export class PeerTransport implements Transport {
 
   readonly #inboundEvents: InboundEvents = {
     introduced: (greeting, connection) => this.#onIntroduced(greeting, connection),
+    reassembly: (connection) => this.#senders.get(this.#nodeOn(connection)) ?? { current: null },
     received: (frame, connection) => this.#onMessage(frame, connection),
     directories: () => ({
       directoryId: this.#directories.ownId,
@@ -255,6 +258,11 @@ export class PeerTransport implements Transport {
       if (from !== null && this.#admitted.get(from) === connection) this.#admitted.delete(from);
     },
   };
+
+  /** The node that has introduced itself on a connection. `from` is set only after the first pong, which needs to know the node too. */
+  #nodeOn(connection: InboundConnection): NodeId {
+    return connection.from ?? [...this.#admitted].find(([, admitted]) => admitted === connection)?.[0] ?? '';
+  }
 
   #onIntroduced(greeting: Greeting, connection: InboundConnection): Refusal | null {
     const { from, boot, directoryId, logId } = greeting;
@@ -282,7 +290,7 @@ export class PeerTransport implements Transport {
     if (sender?.boot === boot) sender.logId = logId;
     else {
       const windows = { urgent: new ReplayWindow(), ordered: new ReplayWindow() };
-      this.#senders.set(from, { boot, logId, windows, repeatedOn: null });
+      this.#senders.set(from, { boot, logId, windows, repeatedOn: null, current: null });
     }
     this.#admitted.get(from)?.close();
     this.#admitted.set(from, connection);

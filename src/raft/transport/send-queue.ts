@@ -1,10 +1,10 @@
 import { present } from '../../base/assert.ts';
 import { type Clock, nowMs } from '../../base/clock.ts';
-import { encodeFrame, hasFlowControl, newestVersion } from './frames.ts';
+import { encodeFrame, type FragmentPosition, hasFlowControl, newestVersion } from './frames.ts';
 import { maxWaitingBytes, pingIntervalMs } from './limits.ts';
 import { SendWindow } from './send-window.ts';
 
-/** The maximum number of frames per `write` call. Each frame is passed as a separate argument, and the number of arguments in a call is limited. */
+/** The approximate maximum number of frames per `write` call. Each frame is passed as a separate argument, and the number of arguments in a call is limited. */
 const framesPerWrite = 1000;
 /** How long a link must be saturated before a notice is issued, in milliseconds. */
 const saturatedMs = 5000;
@@ -22,6 +22,7 @@ interface Lane {
 export class SendQueue {
   readonly #clock: Clock;
   readonly #queueDelayMs: number;
+  readonly #nextStream: () => number;
   readonly #saturated: (what: string) => void;
   readonly #urgent: Lane = { frames: [], bytes: 0 };
   readonly #ordered: Lane = { frames: [], bytes: 0 };
@@ -34,10 +35,14 @@ export class SendQueue {
   #saturation = { scoreMs: 0, elapsedMs: 0, acknowledgedBytes: 0, isReported: false };
   #tickBytes = 0;
 
-  /** `saturated` is called with a description and a remedy, once for each period in which the link is too slow for the data. */
-  constructor(clock: Clock, queueDelayMs: number, saturated: (what: string) => void) {
+  /**
+   * `nextStream` returns increasing numbers for the frames that are split. `saturated` is called with a description and a remedy, once for each period
+   * in which the link is too slow for the data.
+   */
+  constructor(clock: Clock, queueDelayMs: number, nextStream: () => number, saturated: (what: string) => void) {
     this.#clock = clock;
     this.#queueDelayMs = queueDelayMs;
+    this.#nextStream = nextStream;
     this.#saturated = saturated;
     this.#window = new SendWindow(queueDelayMs);
   }
@@ -51,12 +56,17 @@ export class SendQueue {
     return this.#ordered.bytes > Math.max(0, this.#window.freeBytes);
   }
 
-  /** Prepares for a new connection. A frame that was sent in part starts again. */
+  /** Prepares for a new connection. */
   reset(version: number): void {
     this.#version = version;
     this.#window = new SendWindow(this.#queueDelayMs);
-    this.#ordered.bytes += this.#offset;
-    this.#offset = 0;
+  }
+
+  /** Continues a frame that was sent in part from where the peer has it. Otherwise it would never arrive over a link that breaks often. */
+  resume(received: FragmentPosition | null): void {
+    const offset = received?.stream === this.#stream ? Math.min(received.offset, this.#offset) : 0;
+    this.#ordered.bytes += this.#offset - offset;
+    this.#offset = offset;
   }
 
   /** Queues a frame. Returns false if there is no room. `bufferedBytes` is what the connection has accepted but not yet sent. */
@@ -76,7 +86,9 @@ export class SendQueue {
     const { frames } = this.#ordered;
     const isPaced = hasFlowControl(this.#version) && !isLast;
     const isBacklogged = this.isBacklogged;
-    let batch = this.#urgent.frames.splice(0);
+    const urgent = this.#urgent.frames;
+    while (urgent.length > framesPerWrite) writes.push(urgent.splice(0, framesPerWrite));
+    let batch = urgent.splice(0);
     this.#urgent.bytes = 0;
     let taken = 0;
     for (;;) {
@@ -86,29 +98,28 @@ export class SendQueue {
       }
       if (taken === frames.length || (isPaced && this.#window.freeBytes <= 0)) break;
       const frame = present(frames[taken], 'a frame is waiting');
-      batch.push(this.#nextPart(frame, isPaced ? this.#window.fragmentBytes : frame.length));
+      batch.push(...this.#nextPart(frame, isPaced && isBacklogged ? this.#window.fragmentBytes : frame.length));
       if (this.#offset === 0) taken++;
+      if (batch.length >= framesPerWrite) writes.push(batch.splice(0));
     }
     frames.splice(0, taken);
-    writes.push(batch);
-    return writes.flatMap(limited);
+    if (batch.length > 0) writes.push(batch);
+    return writes;
   }
 
   /** Returns the whole frame if it fits in `maxBytes`, and its next fragment otherwise. */
-  #nextPart(frame: Uint8Array, maxBytes: number): Uint8Array {
+  #nextPart(frame: Uint8Array, maxBytes: number): Uint8Array[] {
     const offset = this.#offset;
     const bytes = Math.min(maxBytes, frame.length - offset);
     this.#offset = (offset + bytes) % frame.length;
     this.#ordered.bytes -= bytes;
     if (hasFlowControl(this.#version)) this.#window.sent(bytes);
-    if (bytes === frame.length) return frame;
-    if (offset === 0) this.#stream++;
-    return encodeFrame({
-      kind: 'fragment',
-      stream: this.#stream,
-      offset,
-      data: frame.subarray(offset, offset + bytes),
-    });
+    if (bytes === frame.length) return [frame];
+    if (offset === 0) this.#stream = this.#nextStream();
+    return [
+      encodeFrame({ kind: 'fragment', stream: this.#stream, offset, bytes }),
+      frame.subarray(offset, offset + bytes),
+    ];
   }
 
   /** Handles a pong. */
@@ -118,7 +129,7 @@ export class SendQueue {
 
   /** Returns the periodic ping. Call this every `pingIntervalMs` while there is a connection. */
   tick(): Uint8Array {
-    this.#window.decay();
+    this.#window.decay(nowMs(this.#clock));
     // A peer that acknowledges nothing is not slow but unreachable, which has its own notice.
     if (this.#tickBytes > 0) this.#sampleSaturation();
     return this.#ping(this.isBacklogged);
@@ -144,10 +155,4 @@ export class SendQueue {
     const sequence = hasFlowControl(this.#version) ? this.#window.ping(nowMs(this.#clock), isBacklogged) : 0;
     return encodeFrame({ kind: 'ping', sequence }, this.#version);
   }
-}
-
-function limited(frames: Uint8Array[]): Uint8Array[][] {
-  const writes: Uint8Array[][] = [];
-  while (frames.length > 0) writes.push(frames.splice(0, framesPerWrite));
-  return writes;
 }

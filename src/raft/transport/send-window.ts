@@ -1,6 +1,12 @@
 /** The initial and smallest window, which is about TCP's initial congestion window (RFC 6928). */
 const minWindowBytes = 16 * 1024;
 const maxWindowBytes = 4 * 1024 * 1024;
+/** The speed to which a fast link may suddenly drop without causing an election (10 Mbit/s), as it does when a token bucket runs empty. */
+const droppedBytesPerMs = 1250;
+/** The throughput that the window allows if the round-trip time is so long that it must be larger than that (400 Mbit/s). */
+const farBytesPerMs = 50_000;
+/** The window shrinks if it is not used for this many round trips. Growing again then costs little of the time. */
+const idleRoundTrips = 100;
 
 /** A ping that the peer has not answered yet. */
 interface Ping {
@@ -15,7 +21,7 @@ interface Ping {
 /**
  * Limits the bytes in flight on one connection, so that they cannot fill the buffers of the kernel and the network and delay a heartbeat there. Pings
  * measure the round-trip time. As in LEDBAT (RFC 6817), the window grows while that time is at most `queueDelayMs` above the base time, and shrinks
- * otherwise.
+ * otherwise. Bytes in the socket cannot be overtaken, so the window also stays as small as the round-trip time permits.
  */
 export class SendWindow {
   readonly #queueDelayMs: number;
@@ -27,8 +33,12 @@ export class SendWindow {
   #sent = 0;
   #pinged = 0;
   #acknowledged = 0;
-  /** The most bytes in flight since the last `decay`. */
+  #acknowledgedMs = 0;
+  /** The most bytes in flight since the window last decayed. */
   #peakBytes = 0;
+  #decayed = { atMs: 0, position: 0 };
+  /** The bytes of 15 ms at the recent throughput. Under sustained heavy load, a smaller window would leave the event loops waiting for each other. */
+  #sustainedBytes = 0;
 
   constructor(queueDelayMs: number) {
     this.#queueDelayMs = queueDelayMs;
@@ -85,15 +95,26 @@ export class SendWindow {
     // A busy event loop also delays pongs, but then everything is acknowledged at once, and the link is idle although data is waiting.
     const isIdle = isBacklogged && this.#pings.length === 0;
     const factor = isIdle ? 2 : Math.min(2, (this.#baseRttMs + this.#queueDelayMs) / rttMs);
-    if (factor < 1) this.#resize(Math.min(this.#limitBytes, factor * inFlightBytes));
-    else if (wasBacklogged) this.#resize(Math.max(this.#limitBytes, factor * inFlightBytes));
     const bytes = position - this.#acknowledged;
+    // Without a backlog the window was not tried, but the bytes that did arrive prove a rate. A larger window then saves pings.
+    const provenBytes = wasBacklogged
+      ? factor * inFlightBytes
+      : (bytes * this.#queueDelayMs) / (nowMs - this.#acknowledgedMs + 1);
+    const neededBytes = farBytesPerMs * (isIdle ? rttMs : this.#baseRttMs);
+    const maxBytes = Math.max(3 * this.#queueDelayMs * droppedBytesPerMs, neededBytes, this.#sustainedBytes);
+    if (factor < 1) this.#resize(Math.min(this.#limitBytes, factor * inFlightBytes));
+    else this.#resize(Math.min(maxBytes, Math.max(this.#limitBytes, provenBytes)));
+    this.#acknowledgedMs = nowMs;
     this.#acknowledged = position;
     return bytes;
   }
 
-  /** Shrinks a window that has not been used since the last call, because the link may have become slower (RFC 7661). */
-  decay(): void {
+  /** Shrinks a window that has not been used for a while, because the link may have become slower (RFC 7661). */
+  decay(nowMs: number): void {
+    const elapsedMs = nowMs - this.#decayed.atMs;
+    if (elapsedMs < idleRoundTrips * this.#baseRttMs) return;
+    this.#sustainedBytes = (15 * (this.#acknowledged - this.#decayed.position)) / Math.max(1, elapsedMs);
+    this.#decayed = { atMs: nowMs, position: this.#acknowledged };
     this.#resize(Math.min(this.#limitBytes, 4 * this.#peakBytes));
     this.#peakBytes = this.#sent - this.#acknowledged;
   }
