@@ -60,7 +60,8 @@ function faultOf(
     const before = addressOf(cluster, node);
     await end(node);
     await addresses.move(node);
-    return `at ${addressOf(cluster, node)} instead of ${before}`;
+    const after = addressOf(cluster, node);
+    return after === before ? 'at the same address' : `at ${after} instead of ${before}`;
   });
 }
 

@@ -54,6 +54,18 @@ describe('the library itself gives no call an error', () => {
   it.each<[string, Partial<GivenOptions>]>([
     ['while leaders are removed', { nemeses: [removals] }],
     [
+      'without cause, if leaders crash as they hand over',
+      {
+        nemeses: ['kill:target=leader:every=candidacy:for=0.05', 'transfer:hops=3:every=3:for=0.6'],
+        timeLimitMs: 20_000,
+        linkLatencyUs: [100, 20_000],
+      },
+    ],
+    [
+      'with the smallest log files',
+      { nemeses: ['kill:target=one:every=0.5:for=0.1'], limits: { segmentBytes: 1024 }, rate: 20 },
+    ],
+    [
       'or is blamed, if the disks are too slow for its timeouts',
       { nemeses: [transfers], syncLatencyUs: [1000, 200_000] },
     ],

@@ -478,7 +478,11 @@ export class SimCluster implements Cluster {
   }
 
   async #move(name: string): Promise<void> {
+    // The others cannot tell a member that they have never met from an impostor, unless it has the address that they know.
+    const disks = new Map([...this.#nodes].map(([other, { host }]) => [other, host.disk]));
+    const isNew = this.#node(name).starts <= 1 && this.system.observer?.directories?.isKnown(name, disks) === false;
     await this.kill(name);
+    if (isNew) return await this.restart(name);
     this.#freeAddresses.push(this.#addressOf(name));
     const address = present(this.#freeAddresses.shift(), 'there are more addresses than nodes');
     this.#addresses.set(name, address);

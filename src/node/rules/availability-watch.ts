@@ -35,12 +35,17 @@ export class AvailabilityWatch {
   /** The time from which a node, or a pair of nodes (see `pairOf`), is healthy. Infinity during a fault. */
   readonly #healthyFromMs = new Map<string, number>();
   readonly #recoveryMs: number;
+  readonly #longestElectionMs: number;
+  /** When each node last set its election timer. */
+  readonly #timersMs = new Map<NodeId, number>();
   /** The longest time that a call needs in a stable cluster. */
   readonly #promptMs: number;
   /** Whether the timeouts leave room for the latencies of the network and disks: for heartbeats and calls, and for an election. */
   readonly #fits: { readonly heartbeats: boolean; readonly elections: boolean };
   /** The leader of the latest term, or the target of its transfer. */
   #leader: { readonly node: NodeId; readonly term: number } | null = null;
+  /** The leader that last handed over, and the time until which members may still wait for its responses. */
+  #predecessor = { node: '', untilMs: 0 };
   /** For each serving member, the time from which its calls are checked. */
   readonly #serving = new Map<NodeId, number>();
   #stableSinceMs = Number.POSITIVE_INFINITY;
@@ -64,6 +69,7 @@ export class AvailabilityWatch {
     const { connectMs, silenceMs } = linkTimeouts(timing.electionTimeoutMs);
     const slackMs = electionMs - timing.heartbeatIntervalMs;
     this.#check = check;
+    this.#longestElectionMs = timing.electionTimeoutMs[1];
     this.#nowMs = nowMs;
     this.#recoveryMs = Math.max(silenceMs + pingIntervalMs, connectMs) + maxReconnectDelayMs + 8 * (link + disk);
     this.#promptMs = 200 + 2 * timing.heartbeatIntervalMs + 20 * (link + disk);
@@ -79,6 +85,9 @@ export class AvailabilityWatch {
         this.#healthyFromMs.set(key, nowMs + this.#recoveryMs);
     }
     for (const key of active) this.#healthyFromMs.set(key, Number.POSITIVE_INFINITY);
+    const { node, untilMs } = this.#predecessor;
+    const isCutOff = (other: NodeId) => active.has(pairOf(node, other));
+    if (nowMs < untilMs && (active.has(node) || [...this.#serving.keys()].some(isCutOff))) this.#serving.clear();
     this.#review();
   }
 
@@ -109,8 +118,11 @@ export class AvailabilityWatch {
     if (isTimeout && before.role.name !== 'leader' && this.#isServing(node)) {
       this.#report('needless-election', node, `${node} has an election timeout in term ${before.term}`);
     }
+    if (isTimeout && before.role.name === 'pre-candidate') this.#checkTimer(node, before);
     for (const effect of effects) {
+      if (effect.type === 'set-timer' && effect.timer === 'election') this.#timersMs.set(node, nowMs);
       if (effect.type === 'send' && effect.message.kind === 'timeout-now' && node === leader?.node) {
+        this.#predecessor = { node, untilMs: nowMs + this.#longestElectionMs };
         this.#follow(effect.to, effect.message.term + 1, this.#mayTakeOver(effect.to));
       }
     }
@@ -127,6 +139,15 @@ export class AvailabilityWatch {
         this.#overloadedMs = nowMs;
     } else if (term > (this.#leader?.term ?? 0) && term > before.term) this.#follow('', term, false);
     if (isConfigured || nowMs - this.#reviewedMs >= reviewEveryMs) this.#review();
+  }
+
+  /** Checks that a pre-candidate, which has no reason to back off, times out within the configured range. */
+  #checkTimer(node: NodeId, { term }: State): void {
+    const setMs = this.#timersMs.get(node) ?? 0;
+    const waitedMs = Math.round(this.#nowMs() - setMs);
+    if (waitedMs <= this.#longestElectionMs + 1 || !this.#isHealthy(node, setMs)) return;
+    const sentence = `${node} waits ${waitedMs} ms for prevotes, though the longest election timeout is ${this.#longestElectionMs} ms`;
+    this.#check({ rule: 'election-timer', nodes: [node], sentence, term });
   }
 
   /** Checks a sample of the messages between healthy members. They must arrive. */

@@ -44,6 +44,8 @@ export class LivenessWatch {
     for (const event of events) this.#record(event, step);
     // Which of several messages were from the current term is known only to the node.
     if (events.length > 1 && after.term !== before.term) this.#heardMs = after.heardMs;
+    if (after.role.name === 'leader' && after.configurations !== before.configurations)
+      this.#checkPromotion(step, after.role);
     if (after.role.name === 'leader') this.#checkLeader(after, after.role);
     else if (after.role.name !== 'follower') this.#checkCandidate(step);
     for (const effect of effects) for (const answer of answersIn(effect)) this.#checkAnswer(answer, step);
@@ -126,6 +128,16 @@ export class LivenessWatch {
     const isTold = events.some((event) => event.type === 'receive' && event.message.kind === 'timeout-now');
     if (after.term > before.term && config.preVote && !hasPrevotes && !isTold && events.length === 1)
       this.#broken('needless-election', after, 'starts an election without the prevotes of a majority');
+  }
+
+  /** Checks that a leader makes no node a voter that has acknowledged nothing. Commits would wait for it (dissertation, section 4.2.1). */
+  #checkPromotion({ before, after }: WatchedStep, role: Leader): void {
+    const isAppended = (after.configurations.at(-1)?.index ?? 0) > Math.max(before.log.last, role.termStart);
+    const silent = latestConfiguration(after).find(
+      ({ id, standing }, at) => standing === 'incoming' && id !== this.#node && role.progress[at]?.match === 0,
+    );
+    if (isAppended && silent !== undefined)
+      this.#broken('stalled', after, `makes ${silent.id} a voter before it has caught up`);
   }
 
   #checkLeader(state: State, role: Leader): void {
