@@ -156,7 +156,7 @@ describe('the core, searched to the end of scopes of', () => {
 describe("raft-lite's nondeterminism", () => {
   it.runIf(isLong)('has the same states in every run, and the properties of its model', () => {
     const result = searchBreadthFirst(raftModel(raftLite(3, 'unordered-nonduplicating', false)), { depth: 9 });
-    expect(result).toMatchObject({ states: 95_926, unique: 45_478, cut: 'depth', completeDepth: 9 });
+    expect(result).toMatchObject({ states: 95_914, unique: 45_466, cut: 'depth', completeDepth: 9 });
     expect(outcomes(result)).toEqual({
       'Election Liveness': 'holds',
       'Log Liveness': 'holds',

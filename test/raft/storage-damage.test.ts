@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ChaosError } from '../../src/base/errors.ts';
 import { type Random, seededRandom } from '../../src/base/random.ts';
+import { markName } from '../../src/raft/storage/durable-mark.ts';
 import { FragmentReader } from '../../src/raft/storage/fragments.ts';
 import { PlainDisk, type PlainFile, resized } from './plain-disk.ts';
 import { bytes, textOf } from './storage-life.ts';
@@ -55,7 +56,7 @@ async function soundDirectory(random: Random): Promise<Sound> {
   const segments: Segment[] = [];
   for (const [name, content] of [...files].filter(([one]) => one.startsWith('log-'))) {
     const { fragments, ends } = partsOf(name, content);
-    const before = [...files].filter(([other]) => !other.startsWith('log-') || other < name);
+    const before = [...files].filter(([other]) => other !== markName && (!other.startsWith('log-') || other < name));
     const cuts: { end: number; text: string | null }[] = [];
     for (const end of [sectorBytes, ...ends]) {
       const cut = new Map([...before, [name, resized(content, end)]]);
@@ -118,7 +119,10 @@ async function openDamaged(
  */
 function mayBeCut({ files, segments }: Sound, damaged: ReadonlyMap<string, Uint8Array>, found: string): boolean {
   const tail = segments.findLast(({ name }) => damaged.has(name));
-  if (tail === undefined) return false;
+  const mark = damaged.get(markName);
+  // An intact mark shows that the log was synced to its end.
+  if (tail === undefined || (mark !== undefined && Buffer.compare(mark, files.get(markName) ?? mark) === 0))
+    return false;
   const indices = [...files.keys()].map((name) => Number(/^snapshot-([0-9]+)/.exec(name)?.[1] ?? 0));
   for (const [name, content] of files) {
     // Older snapshots are read when they are asked for, a segment that was only made ready has nothing, and one that is

@@ -53,7 +53,7 @@ export class LivenessWatch {
 
   #record(event: Event, { before, after }: WatchedStep): void {
     if (event.type === 'timeout' && event.timer === 'election') {
-      this.#heardMs = null;
+      if (before.role.name !== 'leader') this.#heardMs = null;
       this.#prevotes.clear();
       this.#responders.clear();
     }
