@@ -132,7 +132,7 @@ export function faultConformance(subject: () => Cluster, isGuest: () => boolean)
         await untilDelivered(cluster, node, [`1 at call ${call}`]);
       }
       // After a restart a node also notes the starts of its peers in its identity file.
-      for (const call of cut) expect(call).toMatch(/^(write|fdatasync|rename) of .*(log-|identity|data$)/);
+      for (const call of cut) expect(call).toMatch(/^(write|fdatasync|rename) of .*(log-|identity|durable|data$)/);
       expect(await power.cutBefore(node, 1_000_000, 10)).toBeNull();
       await cluster.restart(node);
       await untilAnswers(cluster, node);
