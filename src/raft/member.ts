@@ -136,7 +136,8 @@ export async function assembleMember(
       timing,
       snapshotEvery: compaction?.snapshotEvery ?? null,
       snapshotBytes: compaction?.snapshotBytes ?? defaultBytes,
-      mostChunkBytes: 8 * limits.chunkBytes,
+      // One chunk is sent per round trip. If small chunks could not grow much, a follower would need a new snapshot before it has the last one.
+      mostChunkBytes: Math.min(64 * limits.chunkBytes, Math.max(limits.chunkBytes, 8 * defaultLimits.chunkBytes)),
     },
     {
       clock,
