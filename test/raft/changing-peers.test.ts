@@ -171,3 +171,15 @@ describe('nodes that know a newer configuration', () => {
     expect(connects.slice(length)).toEqual([]);
   });
 });
+
+it('the long delay after a refusal does not outlast the refusal', async () => {
+  const { world, connects } = countingWorld(1);
+  start(world, 'a', ['b']);
+  const b = start(world, 'b', []);
+  await pass(world, 4 * maxRefusedDelayMs);
+  b.transport.stop();
+  await pass(world, maxRefusedDelayMs);
+  connects.length = 0;
+  await pass(world, 2000);
+  expect(connects.length).toBeGreaterThanOrEqual(4);
+});

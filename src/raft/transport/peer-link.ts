@@ -52,10 +52,7 @@ export class PeerLink {
   #flushIsDue = false;
   /** The callback passed to `leave`, called once the link has stopped. While it is set, the link accepts no more frames. */
   #left: (() => void) | null = null;
-  /**
-   * Whether the peer has refused this node or presented the wrong certificate. Cleared when the peer accepts a greeting. While it is set, the
-   * reconnect delay may grow to a higher limit.
-   */
+  /** Whether the last attempt ended in a refusal or a wrong certificate. Only then may the reconnect delay grow to the higher limit. */
   #refused = false;
   #delayMs = reconnectDelayMs;
   #retry: Timer | null = null;
@@ -126,9 +123,9 @@ export class PeerLink {
 
   /** Skips the remaining reconnect delay. Called when the peer appears to be reachable. */
   retryNow(): void {
-    if (this.#phase !== 'waiting') return;
+    // An attempt that is in progress may still fail, and must not be followed by the long delay of an earlier refusal.
     this.#delayMs = reconnectDelayMs;
-    this.#connect();
+    if (this.#phase === 'waiting') this.#connect();
   }
 
   /** Sends the queued frames, stops the link and calls `done`. Gives up after `farewellTimeoutMs`. */
@@ -153,6 +150,7 @@ export class PeerLink {
   #connect(): void {
     this.#retry?.cancel();
     this.#phase = 'connecting';
+    this.#refused = false;
     this.#version = this.#nextVersion;
     // The peer may be upgraded before the connection after this one.
     this.#nextVersion = newestVersion;
@@ -242,7 +240,6 @@ export class PeerLink {
     this.#expectAnswer(this.#ports.timeouts.silenceMs);
     this.#outage.end();
     this.#delayMs = reconnectDelayMs;
-    this.#refused = false;
     this.#queue.acknowledged(pong.sequence);
     if (this.#phase === 'greeting') {
       this.#phase = 'open';
@@ -301,8 +298,8 @@ export class PeerLink {
     this.#connection = null;
     this.#phase = 'waiting';
     this.#cancelTimers();
-    this.#retry = this.#ports.clock.setTimer(this.#delayMs, () => this.#connect());
     const maxDelayMs = this.#refused ? maxRefusedDelayMs : maxReconnectDelayMs;
+    this.#retry = this.#ports.clock.setTimer(Math.min(this.#delayMs, maxDelayMs), () => this.#connect());
     if (unheard) this.#delayMs = Math.min(2 * this.#delayMs, maxDelayMs);
   }
 
