@@ -45,7 +45,8 @@ const backups: BackupObserver = {
   position: async (node) => (await node.get<StatusResponse>('/status')).position,
   firstDifference: async (one, other, count) => {
     const [these, those] = await Promise.all([messagesOf(one), messagesOf(other)]);
-    for (let at = 0; at < count; at++) if (these[at] === undefined || these[at] !== those[at]) return at + 1;
+    // The original may have restarted meanwhile, and then has not applied all of its messages again yet.
+    for (let at = 0; at < Math.min(count, these.length); at++) if (these[at] !== those[at]) return at + 1;
     return null;
   },
 };

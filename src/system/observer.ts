@@ -119,7 +119,7 @@ export interface BackupObserver {
   ): Promise<unknown>;
   /** Resolves to the number of messages that the node has applied, all of which are committed. */
   position(node: TestedNode): Promise<number>;
-  /** Compares the first `count` messages on two nodes. Resolves to the position of the first difference, or null if there is none. */
+  /** Compares the first `count` messages on two nodes, as far as `one` has them. Resolves to the position of the first difference, or null if there is none. */
   firstDifference(one: TestedNode, other: TestedNode, count: number): Promise<number | null>;
 }
 
