@@ -28,7 +28,7 @@ export interface AttachRequest {
   readonly hurtsDisks: boolean;
   /** Receives the subscription to the containers' start and exit events as soon as it is created. The caller must close the subscription. */
   readonly watching: (watch: NodeWatch) => void;
-  readonly ended: (exit: NodeExit) => void;
+  readonly ended: (exit: NodeExit) => Promise<void>;
   /** Called after a container restarts. Its new agent has no faults applied yet, and its address may have changed. */
   readonly startedAgain: (node: string) => Promise<void>;
   readonly faultsAt: (node: string) => LinkFaultsAt;
@@ -54,7 +54,7 @@ export async function attachPods(engine: Engine, request: AttachRequest): Promis
     nodeOf: ({ ID }) => services.find(({ id }) => id === ID)?.name,
     ended: (exit) => {
       guests.get(exit.node)?.ended();
-      request.ended(exit);
+      return request.ended(exit);
     },
     // Ignore errors here, because the next request to the agent will report them.
     started: (node) =>

@@ -237,11 +237,15 @@ class CrashReports {
     this.#listeners.push(listener);
   }
 
-  /** Must be called for every node exit, in order. */
-  ended(exit: NodeExit): void {
+  /** Must be called for every node exit, in order. Resolves once the exit has been classified, which is before any restart. */
+  async ended(exit: NodeExit): Promise<void> {
     if (this.#stopped) return;
-    const reporting = this.#report(exit).finally(() => this.#underWay.delete(reporting));
-    this.#underWay.add(reporting);
+    const classified = this.#report(exit);
+    const handled = classified
+      .then((isRestarted) => (isRestarted ? this.#revive(exit.node) : undefined))
+      .finally(() => this.#underWay.delete(handled));
+    this.#underWay.add(handled);
+    await Promise.allSettled([classified]);
   }
 
   /** Ignores all later exits. Resolves once the earlier ones have been reported. */
@@ -250,19 +254,19 @@ class CrashReports {
     await Promise.allSettled(this.#underWay);
   }
 
-  async #report({ node, exitCode, isAskedToEnd, kill, signalled }: NodeExit): Promise<void> {
-    if (isAskedToEnd) return;
+  /** Reports the exit if it is a crash. Resolves to whether the node must be restarted. */
+  async #report({ node, exitCode, isAskedToEnd, kill, signalled }: NodeExit): Promise<boolean> {
+    if (isAskedToEnd) return false;
     // Exit code 137 after the harness sent SIGKILL is not a crash. With any other exit code, the process exited on its own before the signal arrived,
     // so it may have crashed.
-    if (exitCode === killedExitCode && (await kill?.catch(() => true))) return;
+    if (exitCode === killedExitCode && (await kill?.catch(() => true))) return false;
     const agentLives = await this.#witness.agentAnswers(node).then(
       () => true,
       () => false,
     );
-    if (!agentLives) return;
+    if (!agentLives) return false;
     const isExplained = await this.#witness.diskExplains(node).catch(() => null);
-    if (isExplained === 'mended') await this.#revive(node);
-    if (isExplained !== null) return;
+    if (isExplained !== null) return isExplained === 'mended';
     const output = await this.#witness.lastWords(node).catch(() => '');
     const cause = await this.#causeOf(node, exitCode, signalled);
     const mayRestart = this.#witness.isSupervised && exitCode !== 0 && outsideCulprit(cause) === null;
@@ -270,7 +274,7 @@ class CrashReports {
     const crash = { node, cause, exitCode, output, ...(restart === null ? {} : { restart }) };
     for (const listener of this.#listeners) listener(crash);
     if (restart === null) this.#witness.leave(node);
-    else await this.#revive(node);
+    return restart !== null;
   }
 
   async #revive(node: string): Promise<void> {

@@ -100,6 +100,7 @@ export class NodeProcess {
   replace(start: (former: Docker.Container) => Promise<Docker.Container>): Promise<Docker.Container> {
     return this.#inOrder(async () => {
       await this.#kill();
+      await this.#life.exitClassified;
       await this.#switchOn();
       const { starts } = this.#life;
       const next = await start(this.container);
@@ -184,6 +185,7 @@ export class NodeProcess {
       // The process is gone, but the engine has not reported its exit yet. Wait for that report before starting the container again.
       await this.#life.until(({ alive }) => !alive, `${this.#node} has ended`);
     }
+    await this.#life.exitClassified;
     if (this.#life.removed) {
       throw new ChaosError('container-removed', `somebody removed the container of ${this.#node} during the run`, {
         remedy: 'Do not touch the containers of a run. Repeat the run.',

@@ -26,6 +26,8 @@ export class NodeLife {
   isAskedToEnd = false;
   /** The harness's SIGKILL request for the current process, or null if there is none. Resolves to whether the signal reached a process. */
   kill: Promise<boolean> | null = null;
+  /** Resolves once the cause of the last exit is known. A restart must wait for it, because it resets the node's output and disk counters. */
+  exitClassified: Promise<void> = Promise.resolve();
   readonly #watch: Waiters;
 
   constructor(watch: Waiters) {
@@ -68,7 +70,8 @@ export interface WatchedNodes {
   /** The engine event filters that select these nodes. */
   readonly filters: Readonly<Record<string, readonly string[]>>;
   readonly nodeOf: (container: EngineActor) => string | undefined;
-  readonly ended: (exit: NodeExit) => void;
+  /** Resolves once the cause of the exit is known. Never rejects. */
+  readonly ended: (exit: NodeExit) => Promise<void>;
   readonly started?: (node: string) => void;
 }
 
@@ -112,7 +115,7 @@ export async function watchNodes(engines: readonly Docker[], watched: WatchedNod
         ([signal, sentS]) => life.exitCode === 128 + signal || (endingSignals.includes(signal) && time - sentS <= endS),
       );
       const { exitCode, isAskedToEnd, kill } = life;
-      watched.ended({ node, exitCode, isAskedToEnd, kill, signalled });
+      life.exitClassified = watched.ended({ node, exitCode, isAskedToEnd, kill, signalled });
     }
     waiters.look();
   };
