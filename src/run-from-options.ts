@@ -57,7 +57,7 @@ export async function runFromOptions(options: ChaosOptions): Promise<ReportedRun
   for (const name of Object.keys(others)) {
     if (!optionNames.includes(name)) throw noSuchName('bad-option', 'option of runChaos', name, optionNames);
   }
-  const texts = Object.entries(others).map(([name, value]) => [name, `${value}`] as const);
+  const texts = Object.entries(others).flatMap(([name, value]) => (value === undefined ? [] : [[name, `${value}`]]));
   const given: RunArguments = {
     backend: 'auto',
     ...(Object.fromEntries(texts) as Partial<RunArguments>),

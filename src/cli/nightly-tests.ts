@@ -1,7 +1,7 @@
 import { Command, CommanderError } from 'commander';
 import { noSuchName, UsageError } from '../base/errors.ts';
 import { isRecord } from '../base/value-checks.ts';
-import { backendOf } from '../controller/backend.ts';
+import { backendNames, backendOf } from '../controller/backend.ts';
 import type { Matrix } from '../controller/config.ts';
 import { planCount } from '../controller/default-plans.ts';
 import type { PlannedTest } from '../controller/night/plan.ts';
@@ -17,7 +17,9 @@ import {
   askedNemeses,
   askedSystem,
   askedWorkload,
+  firstSeed,
   givenOptions,
+  nameAmong,
   type RunArguments,
 } from './run-options.ts';
 
@@ -125,7 +127,8 @@ function combinations(matrix: Matrix, command: Command): readonly (readonly stri
 export async function plannedTest(words: readonly string[], isDocker: boolean): Promise<PlannedTest> {
   const given = argumentsIn(words);
   const system = await askedSystem(given.system);
-  const possible = given.backend === 'auto' ? backendOf(system?.definition ?? ownSystem) : given.backend;
+  const named = nameAmong('--backend', given.backend, backendNames);
+  const possible = named === 'auto' ? backendOf(system?.definition ?? ownSystem) : named;
   const backend = possible === 'sim' || (possible === 'auto' && !isDocker) ? 'sim' : 'docker';
   const modules = { ...(system === undefined ? {} : { system }), ...(await askedWorkload(given.workload)) };
   const options = givenOptions({ ...given, ...(await askedNemeses(given.nemesis)) }, backend, modules);
@@ -138,7 +141,7 @@ export async function plannedTest(words: readonly string[], isDocker: boolean): 
     bug,
     timeLimitMs,
     quietMs = 0,
-  } = (isSwarm ? drawOptions : completeOptions)(options, Number(given.seed ?? 0));
+  } = (isSwarm ? drawOptions : completeOptions)(options, firstSeed(given.seed ?? '0'));
   const hasPlans = isPlanned(options) && given.seed === undefined;
   const isDrawn = (option: unknown): boolean => isSwarm && option === undefined;
   const test = {

@@ -62,3 +62,9 @@ export function badOption(name: string, text: string, expected: string): UsageEr
     remedy: 'The same command with --help explains its options.',
   });
 }
+
+export function givenTwice(name: string, first: unknown, second: unknown): UsageError {
+  return new UsageError('bad-option', `${name} is given twice: ${first} and ${second}`, {
+    remedy: 'Give it once. Options that take a list take it with commas.',
+  });
+}

@@ -2,7 +2,7 @@ import { Command, CommanderError } from 'commander';
 import { asChaosError, UsageError } from '../base/errors.ts';
 import { visibleLines } from '../base/shown-text.ts';
 import { packageVersion } from '../controller/versions.ts';
-import { readSettings } from './settings.ts';
+import { readSettings, refuseRepeatedOptions } from './settings.ts';
 import { exitStatus, inJson, Terminal } from './terminal.ts';
 
 interface CommandModule {
@@ -75,6 +75,7 @@ export async function runCommandLine(words: readonly string[]): Promise<number> 
   }
   program.commands.at(-1)?.description('print a script that completes commands and options in your shell');
   readSettings(program, () => load([...stubs.keys()]));
+  refuseRepeatedOptions(program);
   try {
     await program.parseAsync([...words], { from: 'user' });
   } catch (error) {

@@ -19,7 +19,15 @@ import { isModule } from '../nemesis/spec.ts';
 import { applications, limitsOption, mostPaddingBytes } from '../node/options.ts';
 import type { WorkloadOptions } from '../workload/workload.ts';
 import { requireWorkloadOptions, workloadNamed } from '../workload/workloads.ts';
-import { badOption, integerOption, numberOption, readOptions, repeated, splitList } from './option-values.ts';
+import {
+  badOption,
+  givenTwice,
+  integerOption,
+  numberOption,
+  readOptions,
+  repeated,
+  splitList,
+} from './option-values.ts';
 
 export function addRunOptions(command: Command): Command {
   return command
@@ -33,7 +41,8 @@ export function addRunOptions(command: Command): Command {
     )
     .option(
       '--nemesis <list>',
-      'comma-separated faults, each with options after colons; or the file of a schedule or of your own nemesis; none for none (default: partition,kill, in Docker also power,disk,clock; with --system there, one of five plans by the seed, which also sets the load)',
+      'comma-separated faults, which add up if repeated; each with options after colons; or the file of a schedule or of your own nemesis; none for none (default: partition,kill, in Docker also power,disk,clock; with --system there, one of five plans by the seed, which also sets the load)',
+      (list, before?: string) => (before === undefined ? list : `${before},${list}`),
     )
     .option('--time-limit <duration>', 'how long clients and nemesis work (default: 30)')
     .option('--rate <number>', 'operations a second, all clients together (default: 100)')
@@ -164,7 +173,7 @@ export function givenOptions(
   return {
     backend,
     ...modules,
-    ...(given.option === undefined ? {} : { systemOptions: Object.fromEntries(given.option.map(nameAndValue)) }),
+    ...(given.option === undefined ? {} : { systemOptions: byUniqueName('--option', given.option.map(nameAndValue)) }),
     ...readOptions<GivenOptions>(readers, given),
   };
 }
@@ -212,6 +221,14 @@ function nameAndValue(text: string): readonly [name: string, value: string] {
   throw badOption('--option', text, 'NAME=VALUE');
 }
 
+/** Converts named values to a record. Throws a UsageError if a name has two different values. */
+function byUniqueName<Value>(flag: string, entries: readonly (readonly [string, Value])[]): Record<string, Value> {
+  const record = Object.fromEntries(entries);
+  const [name, first] = entries.find(([each, value]) => !Object.is(record[each], value)) ?? [];
+  if (name === undefined) return record;
+  throw givenTwice(`${flag} ${name}`, first, record[name]);
+}
+
 type AskedWorkload = Pick<GivenOptions, 'workload' | 'workloadModule' | 'workloadOptions'>;
 
 /** Resolves `--workload`, such as `append:keys=6`, loading the module if the name is a path. Throws a UsageError for an invalid option. */
@@ -221,8 +238,8 @@ export async function askedWorkload(asked: string | undefined): Promise<AskedWor
   const [name = '', ...pairs] = asked.split(/:(?![/\\])/);
   const named = /[./\\]/.test(name) ? { workload: await loadWorkload(name), workloadModule: name } : { workload: name };
   if (pairs.length === 0) return named;
-  const entries = pairs.map((pair) => pair.split('=')).map(([option, value]) => [option, Number(value)]);
-  const workloadOptions: WorkloadOptions = Object.fromEntries(entries);
+  const entries = pairs.map((pair) => pair.split('=')).map(([option = '', value]) => [option, Number(value)] as const);
+  const workloadOptions: WorkloadOptions = byUniqueName('--workload', entries);
   requireWorkloadOptions(workloadNamed(named.workload), workloadOptions);
   return { ...named, workloadOptions };
 }
@@ -233,7 +250,7 @@ export function firstSeed(given: string | undefined): number {
   return integerOption('--seed', given, 0, 0xffffffff);
 }
 
-function nameAmong<T extends string>(option: string, name: string, names: readonly T[]): T {
+export function nameAmong<T extends string>(option: string, name: string, names: readonly T[]): T {
   const known = names.find((candidate) => candidate === name);
   if (known !== undefined) return known;
   throw noSuchName('bad-option', option, name, names);

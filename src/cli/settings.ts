@@ -2,6 +2,7 @@ import type { Command, Option } from 'commander';
 import { noSuchName, UsageError } from '../base/errors.ts';
 import { isRecord } from '../base/value-checks.ts';
 import { type Config, loadConfig } from '../controller/config.ts';
+import { givenTwice } from './option-values.ts';
 
 /**
  * Reads options from environment variables and the project configuration. The command line takes precedence over the environment, which takes
@@ -26,6 +27,19 @@ export function readSettings(program: Command, loadAll: () => Promise<void>): vo
       command.setOptionValueWithSource(name, valueFor(option, value), variable === undefined ? 'config' : 'env');
     }
   });
+}
+
+/** Makes a command and its subcommands refuse an option that is repeated with another value. Commander would keep only the last. */
+export function refuseRepeatedOptions(command: Command): void {
+  // Options with a parser of their own collect their values.
+  for (const option of command.options.filter(({ parseArg }) => parseArg === undefined)) {
+    const values: unknown[] = [];
+    command.on(`option:${option.name()}`, (value: unknown) => {
+      values.push(value);
+      if (value !== values[0]) throw givenTwice(`--${option.name()}`, values[0], value);
+    });
+  }
+  command.commands.forEach(refuseRepeatedOptions);
 }
 
 /** Treats an empty variable as unset, because CI systems cannot unset variables. */
@@ -57,7 +71,9 @@ function settingsOf(config: Config, program: Command, command: Command): Readonl
   for (const name of Object.keys(own)) {
     if (!optionNames(command).includes(name)) throw unknownSetting(name, optionNames(command), configNameOf(command));
   }
-  return { ...Object.fromEntries(Object.entries(config).filter(([, value]) => !isRecord(value))), ...own };
+  const sections = commands.map(configNameOf);
+  const forAll = Object.entries(config).filter(([name, value]) => !(isRecord(value) && sections.includes(name)));
+  return { ...Object.fromEntries(forAll), ...own };
 }
 
 function unknownSetting(name: string, known: readonly string[], command?: string): UsageError {
@@ -81,7 +97,14 @@ function optionNames(command: Command): string[] {
 }
 
 /** Converts a configuration or environment value to what commander would return if the option were given on the command line. */
-function valueFor({ required, optional, parseArg }: Option, value: unknown): unknown {
+function valueFor({ long, required, optional, parseArg }: Option, given: unknown): unknown {
+  const isOfSystem = long === '--option' && isRecord(given);
+  const value = isOfSystem ? Object.entries(given).map(([name, each]) => `${name}=${each}`) : given;
+  if (long !== '--tests' && [value].flat().some((each) => typeof each === 'object')) {
+    throw new UsageError('bad-config', `the configuration has ${JSON.stringify(value)} for ${long}`, {
+      remedy: 'Write it as on the command line.',
+    });
+  }
   if (!required && !optional) return value === true || (typeof value === 'string' && !/^(0|false|no)?$/i.test(value));
   const values = Array.isArray(value) ? value : [value];
   // The only option that takes objects is the list of tests for `nightly`. Objects cannot be joined into a string like other values, so return them

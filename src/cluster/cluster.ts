@@ -329,6 +329,9 @@ export interface Cluster {
   /** Things the run has skipped so far because this cluster does not support them. */
   readonly notTried: readonly string[];
 
+  /** Returns everything that a node has printed. Absent if the output is only available through `collect`. */
+  output?(node: string): string;
+
   /** Writes the output and files of each node to `directory/<node>/`. Also works for dead nodes. */
   collect(directory: string): Promise<void>;
   /**

@@ -20,6 +20,9 @@ import { machinesOf, type RunOptions } from './options.ts';
 import { patienceMsOf } from './own-system.ts';
 import type { ResourceLimits } from './search-limits.ts';
 
+/** The name of the nemesis operation that records a stop by a signal, such as Ctrl-C. */
+export const stoppedEarly = 'stopped';
+
 /**
  * Judges a run: whether the workload's history is correct, whether the cluster made progress and recovered, and whether the run tested enough to be
  * meaningful. `limits` bounds the time and memory of a checker's search.
@@ -27,7 +30,9 @@ import type { ResourceLimits } from './search-limits.ts';
 export function judgeRun(options: RunOptions, history: readonly Operation[], limits: ResourceLimits = {}): Results {
   const machine = new MachineLoad(history, toleranceOf(options));
   const driverErrors = checkDriverErrors(history);
+  const stop = history.find(({ process, f }) => process === 'nemesis' && f === stoppedEarly);
   const checkers = {
+    ...(stop === undefined ? {} : { run: () => stoppedResult(options, stop) }),
     ...(options.watched || checkedTraces(history) !== undefined ? { protocol: checkProtocol } : {}),
     ...checkersOf(workloadOf(options), limits, options.foreign?.promise),
     // Check for crashes first, because a crash may explain a lack of progress or a failed recovery.
@@ -61,6 +66,12 @@ export function judgeRun(options: RunOptions, history: readonly Operation[], lim
   return { ...results, summary: `${results.summary}${warning}`, neverHit: missed };
 }
 
+/** A stopped run has not done what was asked, so it is never valid. */
+function stoppedResult({ timeLimitMs }: RunOptions, { time = 0 }: Operation): CheckerResult {
+  const reason = `it was stopped by a signal after ${(time / 1e9).toFixed(1)} s; its time limit was ${timeLimitMs / 1000} s`;
+  return { valid: 'unknown', reason, anomalies: [] };
+}
+
 /** Returns the requested load: its duration and its rate in operations per second. The duration is shorter if the run was interrupted. */
 function loadOf({ timeLimitMs, rate }: RunOptions, history: readonly Operation[], machine: MachineLoad): AskedLoad {
   const end = history.find(({ process, f }) => process === 'nemesis' && f === 'recovery') ?? history.at(-1);
@@ -73,7 +84,7 @@ function loadOf({ timeLimitMs, rate }: RunOptions, history: readonly Operation[]
   };
 }
 
-/** Returns the checker for the nodes' logs, or no checker if logs were not recorded, as in simulations. */
+/** Returns the checker for the nodes' logs, or no checker if logs were not recorded, as in a simulation without a failing line. */
 function logsOf(history: readonly Operation[]): Readonly<Record<string, () => CheckerResult>> {
   const found = history.findLast(
     ({ process, f, type }) => process === 'nemesis' && f === 'node-logs' && type === 'info',

@@ -24,6 +24,7 @@ import {
 } from '../system/definition.ts';
 import type { WorkloadOptions } from '../workload/workload.ts';
 import { firstWorkloadOf, requireWorkloadOptions, workloadNamed, workloadsOf } from '../workload/workloads.ts';
+import { checkSystem } from './check-system.ts';
 import { type PlannedRun, plannedOptions, usualNemeses } from './default-plans.ts';
 import { ownBug, ownMachineFaults, ownSystem } from './own-system.ts';
 import type { Script } from './script.ts';
@@ -160,6 +161,7 @@ export function completeOptions(asked: GivenOptions, seed: number): RunOptions {
       : nodeNames(asked.nodeCount ?? system.nodes ?? 5);
   const nodeCount = nodes.length;
   const workload = asked.workload ?? bug?.workload ?? firstWorkloadOf(system).name;
+  const foreign = foreignSystem(asked, workload, [...nodes, ...dependencies]);
   const given = isPlanned(asked) ? withPlan(asked, { system, workload, nodeCount, seed }) : asked;
   const { timeLimitMs = defaultTimeLimitMs, quietMs = 0 } = given;
   const clients = countOf(given.concurrency ?? defaultConcurrency(given, nodeCount), nodeCount);
@@ -167,7 +169,7 @@ export function completeOptions(asked: GivenOptions, seed: number): RunOptions {
   const options: RunOptions = {
     backend: given.backend,
     system: system.name,
-    foreign: foreignSystem(given, workload),
+    foreign,
     nodes,
     workload,
     workloadModule: given.workloadModule ?? null,
@@ -253,21 +255,20 @@ function defaultRecoveryTimeoutMs({ backend, system }: GivenOptions): number {
   return Math.max(30_000, system.definition.ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs);
 }
 
-function foreignSystem({ system, systemOptions = {} }: GivenOptions, workload: string): ForeignSystem | null {
+function foreignSystem(
+  { backend, system, systemOptions = {} }: GivenOptions,
+  workload: string,
+  nodes: readonly string[],
+): ForeignSystem | null {
   const { module, definition } = system ?? { module: ownSystem.name, definition: ownSystem };
   const options = ownOptions(module, definition, systemOptions);
   if (system === undefined) return null;
+  checkSystem(definition, { backend, module, options, nodes, workload: workloadNamed(workload) });
   const { promises = [], client = workload } = workloadNamed(workload);
   const promised = definition.promises?.(options) ?? {};
   // If the system makes no consistency promise for this workload, use its promise for the workload whose client this one reuses. That applies only if
   // this workload can check the promised model.
   const promise = promised[workload] ?? promises.find((known) => known === promised[client]);
-  if (promise !== undefined && !promises.includes(promise)) {
-    const what = promises.length === 0 ? `${workload} is not judged by a consistency model` : `there is no ${promise}`;
-    throw new UsageError('bad-system', `${module} promises ${promise} for the workload ${workload}: ${what}`, {
-      remedy: promises.length === 0 ? 'Leave out this promise.' : `There are: ${promises.join(', ')}.`,
-    });
-  }
   // A system that is a Node.js program (`program`) promises no failover time unless it sets `failoverMs`. Many such services rely on a single
   // instance or database, and cannot serve clients while that is down.
   const { program, failoverMs = program === undefined ? defaultFailoverMs : null } = definition;
@@ -378,7 +379,7 @@ export function assertSound(options: RunOptions): void {
   }
 }
 
-function assertSystemCan({ foreign, workload, nemeses }: RunOptions, system: SystemDefinition): void {
+function assertSystemCan({ backend, foreign, workload, nemeses }: RunOptions, system: SystemDefinition): void {
   const workloads = workloadsOf(system).map((each) => each.name);
   const cannot = (what: string, remedy: string) =>
     new UsageError('bad-option', `--system ${foreign?.module ?? system.name} ${what}`, { remedy });
@@ -387,6 +388,12 @@ function assertSystemCan({ foreign, workload, nemeses }: RunOptions, system: Sys
   }
   for (const spec of nemeses) {
     const { name, takes } = kindNamed(spec.replace(/:.*/, ''));
+    if (takes === 'upgradeTo' && backend === 'sim' && foreign !== null) {
+      throw cannot(
+        'cannot be simulated with the nemesis upgrade: administration.upgradeTo is an image',
+        'Choose other faults with --nemesis, or use --backend docker.',
+      );
+    }
     if (takes === undefined || system.administration?.[takes] !== undefined) continue;
     throw cannot(
       `has no administration.${takes}, which --nemesis ${name} calls`,

@@ -1,6 +1,6 @@
 import { present } from '../base/assert.ts';
 import { type Deadline, pollUntil } from '../base/clock.ts';
-import { ChaosError } from '../base/errors.ts';
+import { ChaosError, UsageError } from '../base/errors.ts';
 import type { RecoveryValue, SilentNode } from '../checker/recovery.ts';
 import { type Cluster, servingNodes } from '../cluster/cluster.ts';
 import { restoreMembership } from '../cluster/membership.ts';
@@ -151,7 +151,7 @@ export async function requireWorkingClients(
   if (place < 0) return;
   const reason = errorInWords(present(last[place], 'each node was asked'));
   const found = `${nodes[place]} completes no operation, even before the first fault. The last error: ${reason}`;
-  throw new ChaosError('no-operation-succeeds', found, {
+  throw new UsageError('no-operation-succeeds', found, {
     remedy:
       "See the client in the system's module. If only the leader takes operations, the client of another node must find it.",
   });

@@ -101,7 +101,9 @@ export function makeDirectories(path: string, flag = '--runs-dir'): void {
 }
 
 /** Points the `latest` symlink at this run. Throws `latest-taken` if `latest` exists and is not a symlink. */
-export function pointLatest(runsDirectory: string, folder: string): void {
+export function pointLatest(folder: string): void {
+  // `folder` is absolute. A relative path must not be resolved here, because a simulated program may have a working directory of its own.
+  const runsDirectory = dirname(dirname(folder));
   const latest = join(runsDirectory, 'latest');
   const fresh = `${latest}.${randomUUID()}`;
   try {

@@ -29,18 +29,25 @@ export class RunTally {
     return [...this.#faults.values()];
   }
 
-  count({ process, type, f, value, error }: NewOperation): void {
+  count(operation: NewOperation): void {
+    const { process, type, f, value, error } = operation;
     if (process !== 'nemesis') {
       if (type !== 'invoke') this.#counts[type]++;
       this.#lastError = error?.message ?? this.#lastError;
       return;
     }
-    const { fault, description, hit, target } = recordOf(value);
+    const { fault, description } = recordOf(value);
     if (typeof fault !== 'string') return;
-    if (f === 'start-disk' && isTexts(hit) && recordOf(target)['fault'] !== 'slow')
-      for (const node of hit) this.damagedNodes.add(node);
+    for (const node of damagedBy(operation)) this.damagedNodes.add(node);
     const words = typeof description === 'string' ? ` ${description}` : '';
     if (f.startsWith('start-') && type === 'invoke') this.#faults.set(fault, f.slice('start-'.length) + words);
     if (f.startsWith('stop-') && type === 'info') this.#faults.delete(fault);
   }
+}
+
+/** Returns the nodes whose disks this operation makes full or faulty, or flips a bit of. */
+export function damagedBy({ process, f, value }: NewOperation): readonly string[] {
+  if (process !== 'nemesis' || f !== 'start-disk') return [];
+  const { hit, target } = recordOf(value);
+  return isTexts(hit) && recordOf(target)['fault'] !== 'slow' ? hit : [];
 }

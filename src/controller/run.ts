@@ -1,11 +1,13 @@
 import { present } from '../base/assert.ts';
-import { type Clock, cancellableSleep } from '../base/clock.ts';
-import { asChaosError, type ChaosError } from '../base/errors.ts';
+import { type Clock, cancellableSleep, sleep } from '../base/clock.ts';
+import { asChaosError, ChaosError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
 import { type Random, type SeekableRandom, seekableRandom } from '../base/random.ts';
 import { firstOperations } from '../checker/healthy-windows.ts';
+import type { NodeLogsValue } from '../checker/log-patterns.ts';
 import { connectionsSeen, notTried } from '../checker/never-hit.ts';
 import { type Cluster, type ClusterFacts, servingNodes } from '../cluster/cluster.ts';
+import { crashedAtStart } from '../cluster/startup.ts';
 import type { NewOperation } from '../history/operation.ts';
 import type { FailoverTrial, WriteWatch } from '../nemesis/rounds.ts';
 import { faultsAsked } from '../nemesis/spec.ts';
@@ -25,7 +27,9 @@ import { type FaultContext, lateNodes, requireInjectable, startedNemeses } from 
 import { hasUntestedClients } from './own-system.ts';
 import { awaitRecovery, requireWorkingClients } from './recovery.ts';
 import { watchRoles } from './role-watch.ts';
+import { damagedBy } from './run-tally.ts';
 import { wholeEnding } from './script.ts';
+import { searchNodeLogs } from './stored-logs.ts';
 import { writeWatch } from './write-watch.ts';
 
 export interface RunContext extends FaultContext {
@@ -74,7 +78,9 @@ export async function executeRun(given: RunContext): Promise<void> {
   const trial = failoverMs === null ? undefined : failoverTrial(cluster.clock, failoverMs);
   const nodes = servingNodes(cluster);
   const writes = writeWatch(nodes, options.recoveryTimeoutMs);
+  const damagedNodes = new Set<string>();
   const record: RecordOperation = (operation) => {
+    for (const node of damagedBy(operation)) damagedNodes.add(node);
     trial?.take(operation);
     writes.take(operation);
     given.record(operation);
@@ -126,7 +132,17 @@ export async function executeRun(given: RunContext): Promise<void> {
   cluster.onBrokenRule?.((broken) => observed('broken-rule', { rule: broken.rule }, broken));
 
   enter('starting the cluster');
-  const facts = await startUnlessStopped(context, lateNodes(context));
+  const facts = await startUnlessStopped(context, lateNodes(context)).catch((error: unknown) => {
+    if (error instanceof ChaosError && error.code === crashedAtStart) return null;
+    throw error;
+  });
+  if (facts === null) {
+    // The crash decides the verdict, so the history has nothing else.
+    await sleep(clock, 0);
+    context.begun({ facts: {}, originNs: clock.nowNs(), traceOffsetsNs: {} });
+    for (const operation of early) record(operation);
+    return;
+  }
   const machine = new MachineWatch(cluster, toleranceOf(options));
   let stopWatching = async (): Promise<void> => {};
   try {
@@ -156,10 +172,26 @@ export async function executeRun(given: RunContext): Promise<void> {
     await loadAndHurt(context, clients, random, synchronized.originNs, failed);
     if (options.script?.ending.kind !== 'cut-off') await recoverAndRead(context, clients, load, machine);
     await Promise.race([failed, null]);
+    const failing = options.foreign === null ? null : failingOutput(cluster, damagedNodes);
+    if (failing !== null) observed('node-logs', null, failing);
   } finally {
     clients.close();
     await Promise.all([machine.stop(), stopWatching()]);
   }
+}
+
+/**
+ * Searches the output of simulated nodes for failing lines. Returns null if there is none, so that mere logging does not change a history, and for
+ * containers, whose output is searched once it is collected.
+ */
+function failingOutput(cluster: Cluster, damagedNodes: ReadonlySet<string>): NodeLogsValue | null {
+  const logs = cluster.nodes.map((node) => ({
+    node,
+    source: 'stdout.log',
+    lines: cluster.output?.(node).split('\n') ?? [],
+  }));
+  const found = searchNodeLogs(logs, cluster.system, damagedNodes, true);
+  return found.failing.length === 0 ? null : found;
 }
 
 /** Starts the cluster. Rejects immediately if interrupted, since there is nothing to heal or judge yet. */

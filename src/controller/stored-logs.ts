@@ -31,10 +31,12 @@ export function searchNodeLogs(
     restart,
   }: Pick<SystemDefinition, 'failingLines' | 'harmlessLines' | 'restart'>,
   damagedNodes: ReadonlySet<string>,
+  isSimulated = false,
 ): NodeLogsValue {
   const own = failingLines.map((pattern) => ({ kind: 'failing-line', pattern }));
-  // If a supervisor restarts the nodes, crashes are expected, so crash output does not indicate a failure.
-  const general = crashPatterns.filter(({ kind }) => restart === undefined || kind !== 'crash');
+  // If a supervisor restarts the nodes, crashes are expected, so crash output does not indicate a failure. A simulation prints such lines itself,
+  // also for exits that a fault explains, and records every other crash anyway.
+  const general = crashPatterns.filter(({ kind }) => (restart === undefined && !isSimulated) || kind !== 'crash');
   const isHarmless = (line: string, node: string, kind: string): boolean =>
     (damagedNodes.has(node) && reactionsToDamage.includes(kind) && !invalidAccess.test(line)) ||
     harmlessLines.some((pattern) => line.search(pattern) >= 0);

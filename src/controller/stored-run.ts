@@ -1,7 +1,7 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { asChaosError, ChaosError, writeError } from '../base/errors.ts';
+import { asChaosError, ChaosError, UsageError, writeError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
 import type { DriverErrorValue } from '../checker/driver-errors.ts';
 import type { Results } from '../checker/verdict.ts';
@@ -17,7 +17,7 @@ import type { SystemObserver } from '../system/observer.ts';
 import { createCluster } from './backend.ts';
 import { recordBrokenRules } from './checked-traces.ts';
 import { stopped, withFailure } from './harness-failure.ts';
-import { judgeRun } from './judge-run.ts';
+import { judgeRun, stoppedEarly } from './judge-run.ts';
 import type { RunOptions } from './options.ts';
 import { executeRun, type Phase, type RunStart } from './run.ts';
 import {
@@ -95,6 +95,10 @@ export async function storedRun(request: StoredRunRequest): Promise<StoredRun> {
       : withDriverErrors(request.system, (error) => recorder.driverRaised(error));
   const cluster = await createCluster(options, system, runId, request.say);
   const recorder = new Recorder(cluster, folder, request, runId);
+  // The stop is part of the history, so that checking the folder again gives the same verdict.
+  const forget = interrupt.onRequest(() => {
+    for (const type of ['invoke', 'info'] as const) recorder.record({ type, process: 'nemesis', f: stoppedEarly });
+  });
   let failure: unknown = null;
   try {
     await Promise.race([
@@ -120,6 +124,7 @@ export async function storedRun(request: StoredRunRequest): Promise<StoredRun> {
   // If the user may want to keep the cluster, defer its removal until the verdict is known.
   const canKeep = request.keepCluster === true && recorder.operations !== null && !interrupt.forced;
   const stopFailure = canKeep ? null : await failureOf(cluster.stop());
+  forget();
   recorder.close();
   const first = recorder.failure ?? failure ?? collectFailure ?? stopFailure;
   const failed = first === null ? null : withFolder(asChaosError(first, 'the run failed'), folder);
@@ -184,7 +189,7 @@ async function collect(cluster: Cluster, recorder: Recorder, folder: string): Pr
   try {
     recorder.enter('collecting logs');
     await cluster.collect(logs);
-    // There is no need to scan simulated nodes' output for crashes, because the history already records them.
+    // The output of simulated nodes has been searched as part of the run.
     if (cluster.backend === 'docker') recordLogs(recorder, folder, cluster.system);
     // Traces from real nodes are checked after the run. Simulated nodes were already checked during the run.
     if (cluster.backend === 'docker')
@@ -217,7 +222,10 @@ function withFolder(error: ChaosError, folder: string): ChaosError {
   if (discardIfEmpty(folder)) return error;
   const kept = `The recorded part is in ${folder}.`;
   const remedy = error.remedy === undefined ? kept : `${error.remedy} ${kept}`;
-  return new ChaosError(error.code, error.message, { remedy, cause: error });
+  return new (error instanceof UsageError ? UsageError : ChaosError)(error.code, error.message, {
+    remedy,
+    cause: error,
+  });
 }
 
 /** The test's name, which is also its folder name under `runs/`. */
@@ -285,7 +293,7 @@ class Recorder {
   begin({ facts, originNs, traceOffsetsNs }: RunStart): void {
     this.test = { ...this.test, startedAt: new Date().toISOString(), cluster: facts, traceOffsetsNs };
     writeRunJson(this.#folder, runFiles.test, this.test);
-    if (this.#request.isReplay !== true) pointLatest(this.#request.runsDirectory, this.#folder);
+    if (this.#request.isReplay !== true) pointLatest(this.#folder);
     this.#originNs = originNs;
     const file = new FileSink(join(this.#folder, runFiles.history));
     const sink = {

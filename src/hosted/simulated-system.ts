@@ -11,9 +11,10 @@ import {
   type SimulatedMachine,
   type SystemDefinition,
 } from '../system/definition.ts';
-import { programEnvironment } from '../system/program.ts';
+import { programEnvironment, programFolder } from '../system/program.ts';
 import type { HostedProcess } from './hosted-process.ts';
 import { Program } from './program.ts';
+import { provideFiles, requireSimulatedEnvironment } from './program-settings.ts';
 
 /** The module that defines a system. Each simulation loads the system's clients from it. */
 export interface SystemModule {
@@ -53,9 +54,11 @@ export function simulatedSystem(definition: SystemDefinition, module: SystemModu
 async function startProgram(system: SystemDefinition, file: string, machine: SimulatedMachine): Promise<void> {
   const { node: name, cluster, start } = machine;
   const node = { name, host: name };
+  const environment = programEnvironment(system, node, cluster);
+  requireSimulatedEnvironment(name, environment);
+  provideFiles(machine.files, askedDefinition(system, 'files', node, cluster) ?? {}, programFolder(file));
   const program = new Program(machine, {
-    ...{ file, start, arguments: askedDefinition(system, 'command', node, cluster) ?? [] },
-    environment: programEnvironment(system, node, cluster),
+    ...{ file, start, environment, arguments: askedDefinition(system, 'command', node, cluster) ?? [] },
     endsWhenIdle: true,
   });
   // A program that handles `SIGTERM` is responsible for exiting. Any other program is terminated immediately.

@@ -141,6 +141,9 @@ function parseSpec(spec: string): { readonly kind: NemesisKind; readonly options
         remedy: `${didYouMean(option, Object.keys(known))}It takes ${all.join(', ')}, separated by colons.`,
       });
     }
+    if (options.has(option)) {
+      throw new UsageError('bad-nemesis', `nemesis ${spec}: ${option} is given twice`, { remedy: 'Give it once.' });
+    }
     options.set(option, value);
   }
   return { kind, options };

@@ -119,6 +119,8 @@ export function nodeOptionWords(options: NodeOptions): readonly string[] {
 /** Parses the value of `--limits`. Throws a UsageError if it is invalid. */
 export function limitsOption(text: string): Partial<NodeLimits> {
   try {
+    const [, twice] = /\b(\w+)=.*,\1=/.exec(text) ?? [];
+    if (twice !== undefined) throw new UsageError('bad-option', `${twice} is given twice`, { remedy: 'Give it once.' });
     return limitsFromText(text);
   } catch (error) {
     const { message, remedy } = asChaosError(error, '--limits');

@@ -1,6 +1,14 @@
 import { nearestTo, UsageError } from '../base/errors.ts';
-import { type Fields, foundText, isRecord, isTexts } from '../base/value-checks.ts';
-import type { Dependency, ImageSource, Readiness, SystemDefinition } from './definition.ts';
+import { type Fields, foundText, isRecord, isText, isTexts, recordOf } from '../base/value-checks.ts';
+import type {
+  Administration,
+  Dependency,
+  ImageSource,
+  Readiness,
+  SystemDefinition,
+  SystemOption,
+} from './definition.ts';
+import type { SystemObserver } from './observer.ts';
 
 /** Validates and returns the definition of a system under test. Throws a UsageError that lists every problem in the definition. */
 export function defineSystem<const Options extends string = never>(
@@ -41,11 +49,18 @@ const images =
 
 /** Returns what a system's `image` function has returned. Throws a UsageError if that is not an image. */
 export function requireImage(image: ImageSource): ImageSource {
-  if (isImage(image)) return image;
-  throw new UsageError('bad-system', `the function \`image\` of a system returned ${foundText(image)}`, {
-    remedy: `Return ${images}.`,
-  });
+  const wrong = isImage(image) ? wrongInImage(image, 'image') : [foundText(image)];
+  if (wrong.length === 0) return image;
+  throw new UsageError(
+    'bad-system',
+    `the function \`image\` of a system returned ${isImage(image) ? 'a wrong image: ' : ''}${wrong.join('; ')}`,
+    {
+      remedy: `Return ${images}.`,
+    },
+  );
 }
+
+const anObject: Shape = ['an object', isRecord];
 
 const fields: Readonly<Record<keyof SystemDefinition, Shape>> = {
   name: aName,
@@ -70,7 +85,7 @@ const fields: Readonly<Record<keyof SystemDefinition, Shape>> = {
   harmlessLines: expressions,
   administration: ['{ changeMembers, transferLeadership, upgradeTo }', isRecord],
   simulate: aFunction,
-  simulateClients: aFunction,
+  simulateClients: ['nothing, because the harness sets it', () => false],
   observer: ['an observer', isRecord],
   promises: aFunction,
   survives: texts,
@@ -91,28 +106,72 @@ const dependencyFields: Readonly<Record<keyof Dependency, Shape>> = {
   survives: texts,
 };
 
+const nodeReadyFields = { node: aFunction, nodeTimeoutMs: duration };
 const readyFields: Readonly<Record<keyof Readiness, Shape>> = {
-  node: aFunction,
-  nodeTimeoutMs: duration,
+  ...nodeReadyFields,
   cluster: aFunction,
   clusterTimeoutMs: duration,
+};
+
+const administrationFields: Readonly<Record<keyof Administration, Shape>> = {
+  changeMembers: aFunction,
+  transferLeadership: aFunction,
+  upgradeTo: [images, isImage],
+};
+
+const observerFields: Readonly<Record<keyof SystemObserver, Shape>> = {
+  watch: aFunction,
+  rareStates: texts,
+  damage: anObject,
+  directories: anObject,
+  bugs: ['a list', Array.isArray],
+  traces: anObject,
+};
+
+const optionFields: Readonly<Record<keyof SystemOption, Shape>> = {
+  summary: ['a text', isText],
+  default: ['a text', isText],
+  values: texts,
+};
+
+const imageAdditions = { files: anObject, run: texts };
+
+/** The fields of each kind of image. The first field that an image has, in this order, decides its kind. */
+const imageFields: Readonly<Record<string, Readonly<Record<string, Shape>>>> = {
+  compose: { compose: text, services: texts },
+  container: { container: aFunction },
+  dockerfile: {
+    dockerfile: text,
+    context: ['a folder, or sources by path', (value) => isText(value) || isRecord(value)],
+    buildArguments: ['texts by name', (value) => isRecord(value) && Object.values(value).every(isText)],
+  },
+  conda: { conda: texts, ...imageAdditions },
+  packages: { packages: texts, ...imageAdditions },
+  files: imageAdditions,
 };
 
 /** Returns all problems in a definition, such as `port: expected a port from 1 to 65535, found "http"`. */
 function wrongInDefinition(definition: unknown): readonly string[] {
   if (!isRecord(definition)) return [`expected an object, found ${foundText(definition)}`];
-  const { program, image, simulate, administration, ready, dependencies, clients = {} } = definition;
+  const { program, image, simulate, administration, ready, observer, options, dependencies, clients = {} } = definition;
   const missing = ['name', 'port', 'clients'].filter((name) => definition[name] === undefined);
-  const replaces = isRecord(administration) && administration['upgradeTo'] !== undefined;
+  const { upgradeTo } = recordOf(administration);
   const offersNothing = isRecord(clients) && countOf(clients) === 0;
   return [
     ...missing.map((name) => `${name} is missing`),
     ...((image ?? program ?? simulate) === undefined ? ['program, image or simulate is missing'] : []),
     ...wrongFields(definition, fields, ''),
-    ...(replaces && isRecord(image) && image['compose'] !== undefined
+    ...wrongInProgram(definition, ''),
+    ...(upgradeTo !== undefined && recordOf(image)['compose'] !== undefined
       ? ['administration.upgradeTo: containers of docker-compose are not replaced']
       : []),
-    ...(isRecord(ready) ? wrongFields(ready, readyFields, 'ready.') : []),
+    ...wrongFields(recordOf(ready), readyFields, 'ready.'),
+    ...wrongFields(recordOf(administration), administrationFields, 'administration.'),
+    ...wrongInImage(upgradeTo, 'administration.upgradeTo'),
+    ...wrongFields(recordOf(observer), observerFields, 'observer.'),
+    ...Object.entries(recordOf(options)).flatMap(([name, option]) =>
+      wrongFields(recordOf(option), optionFields, `options.${name}.`),
+    ),
     ...(isRecord(dependencies) ? Object.entries(dependencies).flatMap(wrongInDependency) : []),
     ...(offersNothing && !missing.includes('clients') ? ['clients: expected one at least, such as { register }'] : []),
   ];
@@ -122,12 +181,37 @@ function wrongInDependency([name, dependency]: [string, unknown]): readonly stri
   const path = `dependencies.${name}`;
   if (!aName[1](name)) return [`${path}: expected a name of ${aName[0]}`];
   if (!isRecord(dependency)) return [`${path}: expected an object, found ${foundText(dependency)}`];
-  const { program, image, simulate, port } = dependency;
+  const { program, image, simulate, port, ready } = dependency;
   const isMade = (program ?? image ?? simulate) !== undefined;
   return [
     ...wrongFields(dependency, dependencyFields, `${path}.`),
+    ...wrongInProgram(dependency, `${path}.`),
+    ...wrongFields(recordOf(ready), nodeReadyFields, `${path}.ready.`),
     ...(isMade && port === undefined ? [`${path}.port is missing`] : []),
   ];
+}
+
+/** Returns the fields of a system or dependency that no backend would use. */
+function wrongInProgram(described: Fields, prefix: string): readonly string[] {
+  const { program, image, simulate } = described;
+  const isExisting = recordOf(image)['compose'] !== undefined;
+  const isStarted = program !== undefined || (image !== undefined && !isExisting);
+  const why = isExisting ? 'containers of docker-compose are used as they are' : 'it needs program or image';
+  const unused = ['command', 'environment', 'files'].filter((name) => !isStarted && described[name] !== undefined);
+  return [
+    ...(program !== undefined && simulate !== undefined
+      ? [`${prefix}simulate: a simulation runs ${prefix}program`]
+      : []),
+    ...unused.map((name) => `${prefix}${name} would have no effect: ${why}`),
+    ...wrongInImage(image, `${prefix}image`),
+  ];
+}
+
+function wrongInImage(image: unknown, path: string): readonly string[] {
+  const given = recordOf(image);
+  const [kind, shapes] = Object.entries(imageFields).find(([name]) => given[name] !== undefined) ?? [];
+  if (shapes === undefined) return [];
+  return wrongFields(given, shapes, `${path}.`).map((wrong) => `${wrong} (in an image with ${kind})`);
 }
 
 /** Returns the problems in a record's fields. `prefix` is prepended to each field name. */

@@ -41,7 +41,7 @@ export interface SystemDefinition<Options extends string = string> {
    * comma-separated list of all node names), unless they are overridden here.
    */
   readonly environment?: (node: PlannedNode, cluster: ClusterPlan<Options>) => Readonly<Record<string, string>>;
-  /** The contents of text files to create in the container, keyed by absolute path. */
+  /** The contents of text files to create in the container or on the simulated disk of a `program`, keyed by absolute path. */
   readonly files?: (node: PlannedNode, cluster: ClusterPlan<Options>) => Readonly<Record<string, string>>;
   /** The port that clients connect to. */
   readonly port: number;
@@ -67,7 +67,10 @@ export interface SystemDefinition<Options extends string = string> {
   readonly status?: (node: TestedNode, cluster: ClusterPlan<Options>) => Promise<NodeStatus>;
   /** Returns the system's version for the report. Called once, on a single node. */
   readonly version?: (node: TestedNode, cluster: ClusterPlan<Options>) => Promise<string>;
-  /** Selects which files in `/data` are kept with a run. It is matched against paths relative to `/data`. By default, all files are kept. */
+  /**
+   * Selects which files in `/data` are kept with a run. It is matched against paths relative to `/data`. By default, Docker keeps all files and a
+   * simulation keeps none.
+   */
   readonly keep?: RegExp;
   /** Patterns for lines of node output that make a run invalid. Common crash messages are recognized without a pattern. */
   readonly failingLines?: readonly RegExp[];
@@ -92,7 +95,8 @@ export interface SystemDefinition<Options extends string = string> {
   readonly promises?: (options: Readonly<Record<Options, string>>) => Readonly<Record<string, string>>;
   /**
    * The nemeses that the system promises to survive. A run has no others unless `--nemesis` is given. A name such as `kill` covers all its faults,
-   * including the kill of all nodes at once; `kill:target=one` covers only those. Defaults to `partition`, `kill` and `pause`.
+   * including the kill of all nodes at once; `kill:target=one` covers only those. Defaults to `partition`, `kill` and `pause`; in a
+   * swarm, to every nemesis that the system supports.
    */
   readonly survives?: readonly string[];
   /**
@@ -201,7 +205,7 @@ export function dependenciesOf({ dependencies = {} }: SystemDefinition): Readonl
 
 /** Whether a dependency promises to survive the faults of a nemesis, such as `kill`. */
 export function survives(dependency: Dependency, nemesis: string): boolean {
-  return dependency.survives?.some((spec) => spec.split(':')[0] === nemesis) === true;
+  return dependency.survives?.includes(nemesis) === true;
 }
 
 /**
@@ -392,6 +396,6 @@ export interface Administration {
     cluster: ClusterPlan,
   ) => Promise<unknown>;
   readonly transferLeadership?: (leader: TestedNode, to: PlannedNode, cluster: ClusterPlan) => Promise<unknown>;
-  /** The image for a newer version of the system. Nodes are restarted with this image one at a time, and keep their files in `/data`. */
+  /** The image for a newer version of the system. Nodes are restarted with this image one at a time, and keep their files in `/data`. Docker only. */
   readonly upgradeTo?: ImageSource;
 }

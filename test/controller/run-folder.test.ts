@@ -38,7 +38,7 @@ it('folders of runs without a history are removed, and finally the folder of the
 describe('the link to the latest run', () => {
   it('points to the latest run, even if the previous one was removed', () => {
     for (const name of ['one', 'two']) {
-      pointLatest(runs, join(runs, 'test', name));
+      pointLatest(join(runs, 'test', name));
       expect(readlinkSync(join(runs, 'latest'))).toBe(join('test', name));
     }
     expect(readdirSync(runs)).toEqual(['latest']);
@@ -50,7 +50,7 @@ describe('the link to the latest run', () => {
   ])('does not replace %s', (_, make) => {
     const latest = join(runs, 'latest');
     make(latest);
-    expect(() => pointLatest(runs, join(runs, 'test/one'))).toThrow(
+    expect(() => pointLatest(join(runs, 'test/one'))).toThrow(
       expect.objectContaining({
         code: 'latest-taken',
         message: expect.stringContaining(latest),

@@ -120,3 +120,20 @@ it.each(plantedBugs.filter((_, place) => isLong || place % 5 === 0))(
     expect(own.length).toBeLessThan((2 * seeds.length) / 3);
   },
 );
+
+it('draws options that a run accepts, for every size of a system with and without a dependency', () => {
+  const clients = { 'unique-ids': () => ({ generate: async () => 1 }) };
+  const program = { simulate: async () => undefined, port: 80 };
+  for (const dependencies of [{}, { db: program }]) {
+    for (const survives of [undefined, ['partition', 'kill:target=one', 'kill:target=all', 'pause:every=3:for=1']]) {
+      const definition = { ...program, name: 'small', clients, dependencies, ...(survives && { survives }) };
+      const system = { module: './small.ts', definition };
+      for (const nodeCount of [1, 2, 3]) {
+        const drawn = Array.from({ length: 60 }, (_, seed) => drawOptions({ backend: 'sim', system, nodeCount }, seed));
+        if (survives === undefined) continue;
+        const specs = drawn.flatMap(({ nemeses }) => nemeses).join(' ');
+        for (const spec of survives.slice(1)) expect(specs).toContain(spec);
+      }
+    }
+  }
+});

@@ -7,7 +7,6 @@ import { completeOptions, type GivenOptions } from '../../controller/options.ts'
 import { ownSystem } from '../../controller/own-system.ts';
 import { commandOf } from '../../controller/run-command.ts';
 import { drawOptions } from '../../controller/swarm/draw.ts';
-import { isModule } from '../../nemesis/spec.ts';
 import { orBackend } from '../../system/definition.ts';
 import { integerOption } from '../option-values.ts';
 import { runAndReport, windingUp } from '../run-and-report.ts';
@@ -50,11 +49,13 @@ export function configure(command: Command, exit: (status: number) => void): voi
     .option('--runs-dir <directory>', 'the directory for the folders of runs', 'runs')
     .option('--json', 'print one JSON document instead of text')
     .addHelpText('after', seedsHelp)
-    .action(async (given: RunCommandArguments) => exit(await runCommand(given)));
+    .action(async (given: RunCommandArguments) =>
+      exit(await runCommand(given, command.getOptionValueSource('shrink') === 'cli')),
+    );
 }
 
-/** Executes the runs specified by the options. Resolves to the exit status. */
-export async function runCommand(asIs: RunCommandArguments): Promise<number> {
+/** Executes the runs specified by the options. Resolves to the exit status. `isShrinkTyped` is false if `--shrink` is a default or a project setting. */
+export async function runCommand(asIs: RunCommandArguments, isShrinkTyped = false): Promise<number> {
   const terminal = new Terminal();
   const system = await askedSystem(asIs.system);
   const given = { ...asIs, ...(await askedNemeses(asIs.nemesis)) };
@@ -63,26 +64,25 @@ export async function runCommand(asIs: RunCommandArguments): Promise<number> {
   const count = integerOption('--seeds', given.seeds ?? '1', 1, 1_000_000);
   const shrinkMs = parseDurationMs(given.shrink ?? '0', '--shrink');
   const complete = (asked: GivenOptions) =>
-    given.backend === 'sim' && count > 1 ? drawOptions(asked, seed) : completeOptions(asked, seed);
+    asked.backend === 'sim' && count > 1 ? drawOptions(asked, seed) : completeOptions(asked, seed);
   const options = await runOptionsOf(given, modules, complete, (line) => terminal.say(line));
   if ((options.nodeCount ?? 5) % 2 === 0) {
     terminal.say('warning: an even number of nodes survives no more failures than one node fewer');
   }
   const seeds = { firstSeed: seed, count };
   const { runsDir: runsDirectory, json = false, keepGoing = false, discardTraces = false } = given;
-  if (options.backend === 'sim' && count > 1) {
-    const own = options.nemeses?.find((spec) => isModule(spec.replace(/:.*/, '')));
-    if (own !== undefined) {
-      throw new UsageError('bad-option', `--nemesis ${own}: a swarm has no nemeses of your own`, {
-        remedy: 'Make one run at a time: leave out --seeds.',
-      });
-    }
-    return runSwarm(terminal, { given: options, ...seeds, keepGoing, runsDirectory, json, shrinkMs });
-  }
   const keepCluster = given.keep === true;
   if (keepCluster && options.backend === 'sim') {
     throw new UsageError('bad-option', '--keep: a simulated cluster ends with its run', {
       remedy: `Leave out --keep: \`raft-chaos replay\` repeats a simulated run exactly.${orBackend('docker', options.system?.definition ?? ownSystem)}`,
+    });
+  }
+  if (options.backend === 'sim' && count > 1) {
+    return runSwarm(terminal, { given: options, ...seeds, keepGoing, runsDirectory, json, shrinkMs });
+  }
+  if (isShrinkTyped && shrinkMs > 0) {
+    throw new UsageError('bad-option', '--shrink requires a swarm: --backend sim and --seeds above 1', {
+      remedy: 'Leave it out, and shrink an invalid run with `raft-chaos shrink FOLDER`.',
     });
   }
   const wanted = { given: options, ...seeds, runsDirectory, discardTraces, keepCluster, json };

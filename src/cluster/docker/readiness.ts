@@ -4,6 +4,7 @@ import { enumeration } from '../../checker/verdict.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import type { ClusterPlan, SystemDefinition } from '../../system/definition.ts';
 import type { TestedNode } from '../../system/tested-node.ts';
+import { awaitStarts, ExitAtStart } from '../startup.ts';
 import { lastWords } from './collect.ts';
 import { launcherFailure } from './launcher.ts';
 import type { Pod } from './make-pods.ts';
@@ -21,8 +22,6 @@ export interface ReadinessRequest {
 
 const pollMs = 50;
 const sayEveryMs = 10_000;
-const afterExit =
-  "Read the output of the nodes. If they rely on a supervisor to start them again, the system needs `restart: 'on-failure'`.";
 const afterTimeout = 'Read the output of the nodes, and see the conditions and time limits in `ready` of the system.';
 
 /**
@@ -32,7 +31,7 @@ const afterTimeout = 'Read the output of the nodes, and see the conditions and t
 export async function untilReady({ system, plan, nodes, throwIfStopped, say }: ReadinessRequest): Promise<void> {
   const { ready = {} } = system;
   const { node: nodeReady } = ready;
-  await Promise.all(
+  await awaitStarts(
     nodes.map(({ pod, tested }) =>
       patiently({
         attempt: () => (nodeReady === undefined ? takesConnections(pod, system.port) : nodeReady(tested, plan)),
@@ -40,7 +39,7 @@ export async function untilReady({ system, plan, nodes, throwIfStopped, say }: R
         throwIfStopped,
         waiting: (reason) => say(`waiting for ${pod.node}: ${reason}`),
         ended: () => endOf(pod, system),
-        failed: (reason, remedy) => notReady('node-not-up', `${pod.node} is not ready, ${reason}`, remedy, [pod]),
+        failed: (reason) => notReady('node-not-up', `${pod.node} is not ready, ${reason}`, [pod], system),
       }),
     ),
   );
@@ -57,8 +56,8 @@ export async function untilReady({ system, plan, nodes, throwIfStopped, say }: R
     throwIfStopped,
     waiting: (reason) => say(`all nodes are ready; waiting for the cluster: ${reason}`),
     ended: () => pods.map((pod) => endOf(pod, system)).find((end) => end !== null) ?? null,
-    failed: (reason, remedy) =>
-      notReady('cluster-not-ready', `all nodes are ready, but the cluster is not, ${reason}`, remedy, pods),
+    failed: (reason) =>
+      notReady('cluster-not-ready', `all nodes are ready, but the cluster is not, ${reason}`, pods, system),
   });
 }
 
@@ -69,7 +68,7 @@ interface Wait {
   readonly waiting: (reason: string) => void;
   /** Describes a node that has exited, or returns null if none has. */
   readonly ended: () => string | null;
-  readonly failed: (reason: string, remedy: string) => Promise<ChaosError>;
+  readonly failed: (reason: string) => Promise<ChaosError>;
 }
 
 /**
@@ -103,15 +102,14 @@ async function patiently({ attempt, timeoutMs, throwIfStopped, waiting, ended, f
     await new Promise((resolve) => setTimeout(resolve, pollMs));
     if ((settled as string) === 'ready') return;
     const end = ended();
-    if (end !== null) throw await failed(end, afterExit);
+    if (end !== null) throw await failed(end);
     const waitedMs = performance.now() - beginMs;
     if (waitedMs > sayAtMs) {
       waiting(`${problem} (at most ${timeoutMs / 1000} s, or longer on a busy machine)`);
       sayAtMs += sayEveryMs;
     }
     const isLate = isWrongPort && waitedMs > timeoutMs;
-    if (deadline.isOver() || isLate)
-      throw await failed(`after ${waitInWords(timeoutMs, waitedMs)}: ${problem}`, afterTimeout);
+    if (deadline.isOver() || isLate) throw await failed(`after ${waitInWords(timeoutMs, waitedMs)}: ${problem}`);
   }
 }
 
@@ -127,7 +125,14 @@ function endOf({ node, life }: Pod, { restart }: SystemDefinition): string | nul
   return isOver ? `${node} has ended with status ${life.exitCode}` : null;
 }
 
-async function notReady(code: string, what: string, remedy: string, pods: readonly Pod[]): Promise<ChaosError> {
+async function notReady(
+  code: string,
+  what: string,
+  pods: readonly Pod[],
+  system: SystemDefinition,
+): Promise<ChaosError> {
+  const hasExited = pods.some((pod) => endOf(pod, system) !== null);
+  await Promise.all(pods.map(({ life }) => life.exitClassified));
   const printed = await Promise.all(
     pods.map(async ({ node, process: { container } }) => {
       const words = await lastWords(container);
@@ -135,7 +140,10 @@ async function notReady(code: string, what: string, remedy: string, pods: readon
       return failure === null ? `${node} printed: ${words || 'nothing'}` : `${node}: ${failure}`;
     }),
   );
-  return new ChaosError(code, `${what}\n${printed.join('\n')}`, { remedy });
+  const message = `${what}\n${printed.join('\n')}`;
+  return hasExited && code === 'node-not-up'
+    ? new ExitAtStart(message)
+    : new ChaosError(code, message, { remedy: afterTimeout });
 }
 
 /** Thrown when a node is listening, but not on the address or port that its clients expect. */

@@ -1,12 +1,23 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join, posix } from 'node:path';
 import type { SimNode } from './sim-node.ts';
 
-/** Writes each node's output and trace to `directory/<node>/`. This is the only part of a simulation that writes real files. */
-export function collectNodes(nodes: Iterable<SimNode>, directory: string): void {
-  for (const { name, log, trace } of nodes) {
-    mkdirSync(join(directory, name), { recursive: true });
-    writeFileSync(join(directory, name, 'stdout.log'), log);
-    writeFileSync(join(directory, name, 'trace.jsonl'), trace);
-  }
+/**
+ * Writes a node's output and trace to `directory/<node>/`, and the files in `/data` that match `keep` to `data/` below it. This is the only part of a
+ * simulation that writes real files.
+ */
+export function collectNode({ name, log, trace, host }: SimNode, directory: string, keep: RegExp | undefined): void {
+  const write = (path: string, content: string | Uint8Array): void => {
+    mkdirSync(dirname(join(directory, name, path)), { recursive: true });
+    writeFileSync(join(directory, name, path), content);
+  };
+  write('stdout.log', log);
+  write('trace.jsonl', trace);
+  if (keep === undefined || keep.source === '^$') return;
+  const copy = (path: string): void => {
+    const content = host.disk.content(posix.join('/data', path));
+    if (content !== null && path.search(keep) >= 0) write(`data/${path}`, content);
+    for (const entry of host.disk.names(posix.join('/data', path))) copy(posix.join(path, entry));
+  };
+  copy('');
 }

@@ -1,5 +1,5 @@
 import { present } from '../../base/assert.ts';
-import { deadlineAfter, pollUntil } from '../../base/clock.ts';
+import { type Clock, deadlineAfter, inTime, pollUntil } from '../../base/clock.ts';
 import type { Delays } from '../../base/conditions.ts';
 import { asChaosError, type Callback, ChaosError, failure, UsageError } from '../../base/errors.ts';
 import type { TransmissionKind } from '../../base/memory/connection.ts';
@@ -37,7 +37,8 @@ import type {
 } from '../cluster.ts';
 import { terminationGraceMs } from '../cluster.ts';
 import { lastLines } from '../last-lines.ts';
-import { collectNodes } from './collect.ts';
+import { awaitStarts, ExitAtStart } from '../startup.ts';
+import { collectNode } from './collect.ts';
 import { simDirectories } from './directory-faults.ts';
 import { simDisks } from './disk-faults.ts';
 import { LinkFaults } from './link-faults.ts';
@@ -217,7 +218,13 @@ export class SimCluster implements Cluster {
       const tested = serving.map((name) => new TestedNode(name, this, clusterTimeoutMs));
       await this.#poll('the cluster', clusterTimeoutMs, () => isReady(tested, this.plan));
     }
-    return { simulated: true };
+    const { version } = this.system;
+    if (version === undefined) return { simulated: true };
+    const first = new TestedNode(present(serving[0], 'a node serves clients'), this, clusterTimeoutMs);
+    const systemVersion = await inTime(this.clock, clusterTimeoutMs, version(first, this.plan)).catch(
+      (thrown: Error) => `unknown: ${thrown.message}`,
+    );
+    return { simulated: true, systemVersion };
   }
 
   clientAddress(node: string): Address {
@@ -329,7 +336,11 @@ export class SimCluster implements Cluster {
   }
 
   async collect(directory: string): Promise<void> {
-    collectNodes(this.#nodes.values(), directory);
+    for (const node of this.#nodes.values()) collectNode(node, directory, programOf(this.system, node.name).keep);
+  }
+
+  output(node: string): string {
+    return this.#node(node).log;
   }
 
   async stop(): Promise<void> {
@@ -390,18 +401,21 @@ export class SimCluster implements Cluster {
   }
 
   /**
-   * Starts these nodes and waits until they are ready. A node is ready once the system's `simulate` function has resolved for it. If the node runs an
-   * ordinary Node.js program (`program`), it must also pass the system's `ready.node` check, as it would in a container.
+   * Starts these nodes and waits until they are ready. A node is ready once the system's `simulate` function has resolved for it and its `ready.node`
+   * check has passed.
    */
   async #started(names: readonly string[]): Promise<void> {
-    await Promise.all(names.map((name) => started(this.#node(name))));
+    const timeoutMsOf = (name: string) => programOf(this.system, name).ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs;
+    // A `program` has a timeout of its own, whose error also names the ports that it listens on.
+    const starts = names.map((name) => started(this.#node(name), this.clock, timeoutMsOf(name) + readyPollMs));
+    await (names.some((name) => this.#options.nodes.includes(name)) ? awaitStarts(starts) : Promise.all(starts));
     await Promise.all(
       names.map(async (name) => {
-        const { program, ready = {} } = programOf(this.system, name);
-        const { node: isReady, nodeTimeoutMs = defaultReadyTimeoutMs } = ready;
-        if (isReady === undefined || program === undefined) return;
-        const tested = new TestedNode(name, this, nodeTimeoutMs);
-        await this.#poll(name, nodeTimeoutMs, () => isReady(tested, this.plan));
+        const isReady = programOf(this.system, name).ready?.node;
+        // Only a user's definition has clients to simulate. The built-in node's check would repeat what `simulate` has shown.
+        if (isReady === undefined || this.#options.system.simulateClients === undefined) return;
+        const tested = new TestedNode(name, this, timeoutMsOf(name));
+        await this.#poll(name, timeoutMsOf(name), () => isReady(tested, this.plan));
       }),
     );
   }
@@ -578,9 +592,10 @@ function maxMsOf(delays: Delays): number {
   return (delays.kind === 'constant' ? delays.ns : delays.maxNs) / 1e6;
 }
 
-async function started(node: SimNode): Promise<void> {
-  await node.start().catch((error: unknown) => {
+async function started(node: SimNode, clock: Clock, timeoutMs: number): Promise<void> {
+  await inTime(clock, timeoutMs, node.start()).catch((error: unknown) => {
     if (error instanceof UsageError) throw error;
-    throw new ChaosError('node-not-up', `${node.name} did not start: ${node.log}`);
+    if (node.state === 'dead') throw new ExitAtStart(`${node.name} did not start: ${node.log}`);
+    throw new ChaosError('node-not-up', `${node.name} did not start within ready.nodeTimeoutMs: ${node.log}`);
   });
 }

@@ -126,14 +126,15 @@ class Bisection {
 
   async #runs(count: number, isRateWanted: boolean): Promise<Tried> {
     const words = this.#wordsOfRun();
-    const firstSeed = Number(words[words.indexOf('--seed') + 1]);
+    const seedIndex = words.indexOf('--seed') + 1;
+    const firstSeed = Number(words[seedIndex]);
     // The number of runs per process. Simulated runs all share one process. Docker runs execute one at a time, so that testing can stop at the first
     // failure.
     const atOnce = words.includes('sim') ? count : 1;
     let [failed, judged] = [0, 0];
     for (let done = 0; done < count && !this.#request.interrupt.requested; done += atOnce) {
-      const seeds = ['--seed', `${firstSeed + done}`, '--seeds', `${atOnce}`];
-      const runs = [...words, ...seeds, ...(isRateWanted ? ['--keep-going'] : []), '--runs-dir', `${this.#tree}/.runs`];
+      const seeded = [...words.with(seedIndex, `${firstSeed + done}`), '--seeds', `${atOnce}`];
+      const runs = [...seeded, ...(isRateWanted ? ['--keep-going'] : []), '--runs-dir', `${this.#tree}/.runs`];
       const document = await runAsProcess(runs, {
         interrupt: this.#request.interrupt,
         ...this.#program(),

@@ -99,6 +99,8 @@ function outcomeOfRun(
     anomalies: firstOfEachKind(anomalies),
     folder: folder === undefined ? null : pathFrom(nightFolder, folder),
   };
+  // An interrupted run is repeated, unless it has already found an anomaly.
+  if (document.interrupted === true && valid !== false) return { ...nothing, wasCutShort: true };
   if (valid !== true && valid !== false) {
     const runs = run.folder === null ? [] : [run];
     return { ...nothing, runs, disturbances: [disturbanceOf(document)], wasTooBusy };
@@ -112,8 +114,6 @@ function outcomeOfRun(
     recoveryMs: recoveryMs === null ? [] : [recoveryMs],
     duringFaults: (stats['duringFaults'] ?? {}) as Outcome['duringFaults'],
     wasTooBusy,
-    // Mark an interrupted run for repetition only if it was valid so far. If it already found an anomaly, finishing it would not change the verdict.
-    wasCutShort: document.interrupted === true && valid,
   };
 }
 

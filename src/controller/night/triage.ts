@@ -56,9 +56,9 @@ export function triage(
     .sort((a, b) => b.rate.interval[0] - a.rate.interval[0]);
   const names = new Set(tests.map(({ name }) => name));
   const untried = planned.map(({ name }) => name).filter((name) => !names.has(name));
-  const unjudged = tests.filter(({ counts }) => counts.valid + counts.invalid === 0).map(({ name }) => name);
-  const valid = groups.length > 0 ? false : tests.length === 0 || unjudged.length > 0 ? 'unknown' : true;
   const disturbances = disturbancesOf(batches);
+  const unjudged = tests.filter((test) => isUnknownTest(test, disturbances));
+  const valid = groups.length > 0 ? false : tests.length === 0 || unjudged.length > 0 ? 'unknown' : true;
   const { id, startedAt, endedAt, commit, versions, machines, command, missingParts } = facts;
   return {
     format: 1,
@@ -206,6 +206,14 @@ function markOf({ id, startedAt, commit }: NightMark): NightMark {
   return { id, startedAt, commit };
 }
 
+/** Whether a test lacks a verdict: most of its runs have none, or a run broke off for a reason that may lie in the system, such as an endless loop. */
+export function isUnknownTest({ name, counts }: NightTest, disturbances: readonly Disturbance[]): boolean {
+  const brokeOff = disturbances.some(
+    ({ code, tests }) => ['simulation-failed', 'no-result'].includes(code) && tests.includes(name),
+  );
+  return brokeOff || counts.disturbed > counts.valid + counts.invalid;
+}
+
 function disturbancesOf(batches: readonly BatchRecord[]): readonly Disturbance[] {
   const byCode = new Map<string, Disturbance>();
   for (const { test, disturbances } of batches) {
@@ -225,8 +233,10 @@ function summaryOf(
   [reason]: readonly Disturbance[],
 ): string {
   const judged = tests.reduce((sum, { counts }) => sum + counts.valid + counts.invalid, 0);
-  if (valid === true && judged === 1) return 'The only run kept its promises.';
-  if (valid === true) return `All ${judged} runs of ${counted(tests.length, 'test')} kept their promises.`;
+  if (valid === true && judged === 1 && reason === undefined) return 'The only run kept its promises.';
+  const unknown = tests.reduce((sum, { counts }) => sum + counts.disturbed, 0);
+  const others = unknown === 0 ? '' : ` ${counted(unknown, 'other run has', 'other runs have')} no verdict.`;
+  if (valid === true) return `All ${judged} runs of ${counted(tests.length, 'test')} kept their promises.${others}`;
   if (tests.length === 0) return 'No run was made.';
   if (valid === 'unknown') {
     return `${counted(unjudged, 'test')} could not be judged. ${reason?.sentence ?? ''}`.trim();

@@ -10,7 +10,7 @@ import { network } from '../../nemesis/network.ts';
 import { partition } from '../../nemesis/partition.ts';
 import { pause } from '../../nemesis/pause.ts';
 import { power } from '../../nemesis/power.ts';
-import { nemesisKinds } from '../../nemesis/spec.ts';
+import { isModule, nemesisKinds } from '../../nemesis/spec.ts';
 import { transfer } from '../../nemesis/transfer.ts';
 import { drawNodeOptions, drawTiming } from '../../node/drawn-options.ts';
 import { dependenciesOf, type SystemDefinition } from '../../system/definition.ts';
@@ -32,6 +32,12 @@ import type { Mix } from './steering.ts';
 export function drawOptions(asked: GivenOptions, seed: number, mix: Mix = { faults: seed, others: seed }): RunOptions {
   const random = seededRandom(mix.others).fork('swarm');
   const ofFaults = seededRandom(mix.faults).fork('swarm');
+  const own = asked.nemeses?.find((spec) => isModule(spec.replace(/:.*/, '')));
+  if (own !== undefined) {
+    throw new UsageError('bad-option', `--nemesis ${own}: a swarm has no nemeses of your own`, {
+      remedy: 'Make one run at a time: leave out --seeds.',
+    });
+  }
   const given = withFaultsOfBug(asked, ofFaults.fork('bug'));
   const system = given.system?.definition ?? ownSystem;
   const nodeCount = given.nodeCount ?? system.nodes ?? drawNodeCount(ofFaults.fork('nodes'), given);
@@ -60,7 +66,7 @@ export function drawOptions(asked: GivenOptions, seed: number, mix: Mix = { faul
           messages: (drawnRate * timeLimitMs) / 1000,
           underWay: (rate * (2 * linkLatencyUs[1] + syncLatencyUs[1])) / 1e6,
         });
-  return completeOptions(
+  const options = completeOptions(
     {
       nodeCount,
       workload,
@@ -77,6 +83,13 @@ export function drawOptions(asked: GivenOptions, seed: number, mix: Mix = { faul
     },
     seed,
   );
+  const undrawn = system.survives?.filter((spec) =>
+    nemesisKinds.some(({ name, draw }) => !draw && spec.split(':')[0] === name),
+  );
+  if (given.nemeses !== undefined || !undrawn?.length) return options;
+  throw new UsageError('bad-option', `survives: a swarm cannot draw ${undrawn.join(', ')}`, {
+    remedy: 'Name the faults with --nemesis, or use --backend docker.',
+  });
 }
 
 /** Chooses a workload. The built-in node gets `sessions` more often, because no other workload reaches its limit on sessions. */
@@ -184,13 +197,14 @@ function suits(kind: NemesisKind, system: SystemDefinition): boolean {
 }
 
 /**
- * Returns the options that the system's `survives` list fixes for this nemesis. For example, `kill:target=one` gives `{ target: 'one' }`. Undefined
- * if the list gives no options for it.
+ * Returns the options that the system's `survives` list fixes for this nemesis. For example, `kill:target=one` gives `{ target: 'one' }`. If the list
+ * names the nemesis several times, one entry is drawn. Undefined if that entry has no options.
  */
-function promised({ name }: NemesisKind, { survives = [] }: SystemDefinition) {
-  const spec = survives.find((each) => each.startsWith(`${name}:`));
-  const options = spec?.split(':').slice(1) ?? [];
-  return spec && Object.fromEntries(options.map((option) => option.split('=') as [string, string]));
+function promised({ name }: NemesisKind, { survives = [] }: SystemDefinition, random: Random) {
+  const entries = survives.map((spec) => spec.split(':')).filter(([kind]) => kind === name);
+  const [, ...options] = entries.length === 0 ? [] : random.pick(entries);
+  if (options.length === 0) return undefined;
+  return Object.fromEntries(options.map((option) => option.split('=') as [string, string]));
 }
 
 interface DrawnFaults {
@@ -218,21 +232,26 @@ function drawNemeses(
 ): readonly string[] {
   // The possible intervals between the starts of consecutive faults. Systems other than the built-in one get longer intervals. They may take a second
   // or more to elect a leader, so with more frequent faults they would never serve clients.
-  const periodsMs = system === ownSystem ? [600, 1200, 2000, 5000] : [2000, 5000];
+  // A lone node, or a Raft cluster of two, stops serving under any fault. It gets few and short faults, or too little would succeed to check it.
+  const machineCount = nodeCount + dependenciesOf(system).size;
+  const isFragile = machineCount <= (system === ownSystem ? 2 : 1);
+  const periodsMs = system === ownSystem && !isFragile ? [600, 1200, 2000, 5000] : [2000, 5000];
   const feasible = kinds.flatMap((kind) => {
-    if (kind.needsSeveralNodes && nodeCount + dependenciesOf(system).size < 2) return [];
-    const drawn = kind.draw?.(random.fork(kind.name), nodeCount);
-    return drawn === undefined ? [] : [{ kind, options: promised(kind, system) ?? drawn }];
+    if (kind.needsSeveralNodes && machineCount < 2) return [];
+    const drawn = kind.draw?.(random.fork(kind.name), machineCount);
+    const fixed = promised(kind, system, random.fork(`survives ${kind.name}`));
+    return drawn === undefined ? [] : [{ kind, options: fixed ?? drawn }];
   });
   // Include each nemesis with probability 1/3. The directory nemesis gets only 1/6, because it starts extra clusters from copies of the nodes' data,
   // which is CPU-intensive.
   const chosen = feasible.filter(({ kind }) => !isAlone && random.integer(1, kind === directory ? 6 : 3) === 1);
   if (chosen.length === 0 && feasible.length > 0) chosen.push(random.pick(feasible));
-  const specs = chosen.map(({ kind, options }) => {
+  const specs = (isFragile ? random.shuffle(chosen).slice(0, 2) : chosen).map(({ kind, options }) => {
+    if (['every', 'for', 'at'].some((name) => name in options)) return specOf(kind.name, options);
     // Cap the interval between faults at half the run's duration, so that at least one fault occurs.
     const drawnMs = random.pick(isAlone ? [6000, 10_000, 14_000] : periodsMs);
     const everyMs = Math.min(drawnMs, Math.ceil(timeLimitMs / 2));
-    const forMs = (everyMs * random.pick([30, 60, 80])) / 100;
+    const forMs = (everyMs * random.pick(isFragile ? [5, 10, 30] : [30, 60, 80])) / 100;
     return specOf(kind.name, { ...options, every: everyMs / 1000, for: forMs / 1000 });
   });
   // Whether faults may deliberately target the leader. This needs at least three nodes and a `status` function to find the leader. The system must

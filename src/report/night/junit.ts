@@ -1,4 +1,5 @@
 import type { Night, NightTest } from '../../controller/night/record.ts';
+import { isUnknownTest } from '../../controller/night/triage.ts';
 import { type JunitCase, junitDocument } from '../junit-document.ts';
 import { countsInWords } from './words.ts';
 
@@ -14,7 +15,8 @@ export function renderNightJunit(night: Night): string {
   });
 }
 
-function caseOf({ name, system, backend, counts }: NightTest, { groups, disturbances }: Night): JunitCase {
+function caseOf(test: NightTest, { groups, disturbances }: Night): JunitCase {
+  const { name, system, backend, counts } = test;
   const of = { group: `${system} ${backend}`, name };
   const shown = groups.filter(({ tests }) => tests.includes(name));
   if (counts.invalid > 0) {
@@ -25,7 +27,7 @@ function caseOf({ name, system, backend, counts }: NightTest, { groups, disturba
     });
     return { ...of, valid: false, message, text: text.join('\n\n') };
   }
-  if (counts.valid > 0) return { ...of, valid: true, message: '', text: '' };
+  if (counts.valid > 0 && !isUnknownTest(test, disturbances)) return { ...of, valid: true, message: '', text: '' };
   const reasons = disturbances.filter(({ tests }) => tests.includes(name));
   const text = reasons.map(({ code, sentence, remedy }) => [`${code}: ${sentence}`, remedy ?? ''].join('\n').trim());
   return { ...of, valid: 'unknown', message: reasons[0]?.sentence ?? 'no run was made', text: text.join('\n\n') };

@@ -246,7 +246,7 @@ function disturbancesSection({ disturbances }: Night): Part {
 <td class="wide note">${tests.slice(0, mostTestsOfGroup).join('; ')}${tests.length > mostTestsOfGroup && `; and ${plural(tests.length - mostTestsOfGroup, 'more test')}`}</td></tr>
 `,
   );
-  return html`<section id="disturbances" aria-labelledby="disturbances-title"><h2 id="disturbances-title">Disturbed runs</h2>
-<p>${plural(runs, 'run')} could not be judged, for reasons outside of the tested systems. ${runs === 1 ? 'It counts' : 'They count'} neither as valid nor as failed.</p>
+  return html`<section id="disturbances" aria-labelledby="disturbances-title"><h2 id="disturbances-title">Runs without a verdict</h2>
+<p>${plural(runs, 'run')} could not be checked. ${runs === 1 ? 'It counts' : 'They count'} neither as valid nor as failed.</p>
 <table class="stack disturbances"><thead><tr><th class="num">runs</th><th>reason</th><th>tests</th></tr></thead><tbody>${rows}</tbody></table></section>`;
 }

@@ -50,5 +50,5 @@ function disturbed(disturbances: readonly Disturbance[]): string {
     const text = remedy === null ? sentence : `${sentence} ${remedy}`;
     return `- ${plural(runs, 'run')}: ${escapeMarkdown(shortened(text, 400))}`;
   });
-  return `### Disturbed runs\n\nThese could not be judged, for reasons outside of the tested systems.\n\n${lines.join('\n')}`;
+  return `### Runs without a verdict\n\nThese could not be checked.\n\n${lines.join('\n')}`;
 }

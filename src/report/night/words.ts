@@ -35,14 +35,13 @@ export function shortCommit(commit: string): string {
 }
 
 /**
- * Formats run counts, omitting any that are zero. For example: `412 valid, 7 INVALID, 3 disturbed`. A disturbed run is one that could not be judged
- * for reasons outside the system under test.
+ * Formats run counts, omitting any that are zero. For example: `412 valid, 7 INVALID, 3 unknown`.
  */
 export function countsInWords({ valid, invalid, disturbed }: RunCounts): string {
   const parts = [
     { count: valid, word: 'valid' },
     { count: invalid, word: 'INVALID' },
-    { count: disturbed, word: 'disturbed' },
+    { count: disturbed, word: 'unknown' },
   ];
   const told = parts.filter(({ count }) => count > 0).map(({ count, word }) => `${formatCount(count)} ${word}`);
   return told.length === 0 ? 'none' : told.join(', ');

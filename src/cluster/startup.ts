@@ -1,0 +1,28 @@
+import { ChaosError, UsageError } from '../base/errors.ts';
+
+/** A node exited before it was ready for the first time. Unless another node could start, the definition or the program is wrong. */
+export class ExitAtStart extends UsageError {
+  constructor(message: string) {
+    super('node-not-up', message, {
+      remedy:
+        "Read the node's output. If it relies on a supervisor to restart it, the system needs `restart: 'on-failure'`.",
+    });
+  }
+}
+
+/** The error code for nodes that crashed during their first start, while others with the same program became ready. */
+export const crashedAtStart = 'crashed-at-start';
+
+/**
+ * Waits for the first starts of nodes that run the same program. Rejects with `crashed-at-start` if some exited and all others became ready: the
+ * program can start, so the crash is a finding, such as a race between two migrations. Otherwise rejects like a failed start.
+ */
+export async function awaitStarts(starts: readonly Promise<unknown>[]): Promise<void> {
+  const results = await Promise.allSettled(starts);
+  const errors = results.flatMap((result): unknown[] => (result.status === 'rejected' ? [result.reason] : []));
+  if (errors.length === 0) return;
+  const exits = errors.filter((error) => error instanceof ExitAtStart);
+  const [exit] = exits;
+  if (exit === undefined || exits.length < errors.length || errors.length === starts.length) throw exit ?? errors[0];
+  throw new ChaosError(crashedAtStart, exit.message);
+}

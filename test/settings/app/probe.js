@@ -1,0 +1,25 @@
+// A service that prints what it was given, so that tests can see whether a setting has reached it.
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+
+const { NODE_NAME, PORT, GREETING, PRINT, CRASH, HANG } = process.env;
+const print = (line) => process.stdout.write(`${line}\n`);
+const isFirstStart = !existsSync('/data/kept.txt');
+for (const name of ['kept.txt', 'dropped.txt']) writeFileSync(`/data/${name}`, name);
+const file = existsSync('/etc/probe.conf') ? readFileSync('/etc/probe.conf', 'utf8') : 'none';
+print(`args ${process.argv.slice(2)}; greeting ${GREETING}; file ${file}; port ${PORT}`);
+if (PRINT !== undefined) print(PRINT);
+if (CRASH === 'at-start') throw new Error(`${NODE_NAME} lost a race`);
+
+const sets = new Map();
+let requests = 0;
+createServer((request, response) => {
+  const [, route, key, value] = request.url.split('/');
+  if (route === 'note') print(`note ${key}`);
+  if (route === 'add') setTimeout(() => sets.set(key, [...(sets.get(key) ?? []), Number(value)]), 200);
+  if (route === 'id' && ++requests === 5 && CRASH === 'once' && isFirstStart) process.exit(1);
+  if (route === 'id' && requests > 3 && HANG === 'later') return;
+  if (route === 'id' && !isFirstStart && HANG === 'after-restart') return;
+  response.setHeader('content-type', 'application/json');
+  response.end(JSON.stringify(route === 'set' ? (sets.get(key) ?? []) : `${NODE_NAME}-${Math.random()}`));
+}).listen(Number(PORT));

@@ -1,0 +1,20 @@
+import { Command } from 'commander';
+import { expect, it } from 'vitest';
+import { configure } from '../../src/cli/commands/run.ts';
+import { administrationCases, definitionCases, dependencyCases, readyCases } from './definition-cases.ts';
+import { optionCases } from './option-cases.ts';
+import { describeSettings } from './scenario.ts';
+
+it('has a case for every option of `raft-chaos run`', () => {
+  const command = new Command();
+  configure(command, () => {});
+  expect(Object.keys(optionCases)).toEqual(command.options.map(({ long }) => long));
+});
+
+describeSettings('sim', {
+  definition: definitionCases,
+  ready: readyCases,
+  administration: administrationCases,
+  dependency: dependencyCases,
+  option: optionCases,
+});
