@@ -107,7 +107,7 @@ describe('the watch of the nodes', () => {
   it('closes all connections if one engine refuses', async () => {
     const stream = new PassThrough();
     const engines = [{ getEvents: async () => stream }, { getEvents: () => Promise.reject(new Error('refused')) }];
-    await expect(watchNodes(engines.map(dockerOf), { ...watched, ended: () => undefined })).rejects.toThrow('refused');
+    await expect(watchNodes(engines.map(dockerOf), { ...watched, ended: async () => undefined })).rejects.toThrow('refused');
     expect(stream.destroyed).toBe(true);
   });
 
