@@ -61,6 +61,49 @@ describe.skipIf(!needsSimulatedRedis())('redis() in a simulation', () => {
     expect(await ask(1200, 'BLPOP list 1')).toEqual(['*-1']);
   });
 
+  it('has the integers of a 64-bit server', async () => {
+    const { begin, ask } = cacheWorld();
+    await begin();
+    const lua = (expression: string): string => `EVAL "return ${expression}" 0`;
+    await ask(
+      20,
+      'RPUSH l a b',
+      'ZADD z 1 m',
+      'SADD s m',
+      'XADD x 1-1 f a',
+      'XADD x 1-2 f b',
+      'SET n -5',
+      'SET big 2147483647',
+    );
+    const answers = {
+      [lua("string.format('%d %x %x', 1767225600123, 2^40, -1)")]: '1767225600123 10000000000 ffffffffffffffff',
+      [lua("tonumber('1ffffffffff', 16)")]: ':2199023255551',
+      [lua("string.sub('abc', 2, 2^40)")]: 'bc',
+      [lua("struct.size('l') + struct.size('T')")]: ':16',
+      [lua("(struct.unpack('>i8', struct.pack('>i8', -2^40)))")]: ':-1099511627776',
+      [lua('cmsgpack.unpack(cmsgpack.pack(-2^40))')]: ':-1099511627776',
+      'LRANGE l 0 9007199254740991': 'a b',
+      'LTRIM l 0 4294967296': '+OK',
+      'LINDEX l 4294967296': '',
+      'LPOP l 4294967297': 'a b',
+      'ZRANGEBYSCORE z -inf +inf LIMIT 0 9007199254740991': 'm',
+      'ZREMRANGEBYRANK z 0 -4294967296': ':0',
+      'SSCAN s 0 COUNT 4294967296': '0 m',
+      'XTRIM x MAXLEN 4294967296': ':0',
+      'XRANGE x - + COUNT 4294967297': '1-1 f a 1-2 f b',
+      'GET n': '-5',
+      'DECRBY n 4294967296': ':-4294967301',
+      'INCR big': ':2147483648',
+      'GET big': '2147483648',
+      'CONFIG GET maxmemory': 'maxmemory 0',
+      'CONFIG SET client-query-buffer-limit 4gb': '+OK',
+    };
+    for (const [command, answer] of Object.entries(answers)) {
+      const values = (await ask(20, command)).filter((line) => !/^[*$]/.test(line));
+      expect(values.join(' '), command).toBe(answer);
+    }
+  });
+
   it('saves in the background, and has the data when it starts again after a power cut', async () => {
     const { host, begin, ask } = cacheWorld();
     await begin();

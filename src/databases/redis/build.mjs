@@ -9,6 +9,7 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writ
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { widenLong, widthPatches } from './long64.mjs';
 
 const version = '7.0.15';
 const archive = `http://deb.debian.org/debian/pool/main/r/redis/redis_${version}.orig.tar.gz`;
@@ -27,9 +28,9 @@ const left = ['anet', 'bio', 'memtest', 'sentinel', 'setcpuaffinity', 'setprocti
  * does not know it.
  */
 const changes = [
-  ['server.c', 'if ((childpid = fork()) == 0) {', 'if ((childpid = start_child(purpose)) == 0) {'],
-  ['server.c', '    aeMain(server.el);\n    aeDeleteEventLoop(server.el);\n', ''],
-  ['util.c', 'struct timezone tz;', 'struct timezone tz = {0};'],
+  ['src/server.c', 'if ((childpid = fork()) == 0) {', 'if ((childpid = start_child(purpose)) == 0) {'],
+  ['src/server.c', '    aeMain(server.el);\n    aeDeleteEventLoop(server.el);\n', ''],
+  ['src/util.c', 'struct timezone tz;', 'struct timezone tz = {0};'],
 ];
 
 const flags = [
@@ -81,11 +82,17 @@ function prepare() {
   }
   const release = ['GIT_SHA1', 'GIT_DIRTY', 'BUILD_ID'].map((name) => `#define REDIS_${name} "0"\n`);
   writeFileSync(join(folder, 'src/release.h'), release.join(''));
-  for (const [name, from, to] of changes) {
-    const file = join(folder, 'src', name);
+  for (const [name, from, to] of [...changes, ...widthPatches]) {
+    const file = join(folder, name);
     const text = readFileSync(file, 'utf8');
     if (!text.includes(from)) throw new Error(`${name} has no ${from}`);
-    writeFileSync(file, text.replace(from, to));
+    writeFileSync(file, text.replaceAll(from, to));
+  }
+  for (const directory of ['src', 'deps/lua/src']) {
+    for (const name of readdirSync(join(folder, directory)).filter((each) => /\.[ch]$/.test(each))) {
+      const file = join(folder, directory, name);
+      writeFileSync(file, widenLong(readFileSync(file, 'utf8')));
+    }
   }
 }
 
