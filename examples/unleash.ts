@@ -16,7 +16,7 @@ export default defineSystem({
   nodes: 2,
   // Instances that start together race to migrate the database, and the loser exits. A reset connection to the database can end one too.
   restart: 'on-failure',
-  dependencies: { db: postgres({ database: 'unleash' }) },
+  dependencies: { db: postgres({ database: 'unleash', server: true }) },
   options: { tables: { summary: 'how tags are stored', default: 'logged', values: ['logged', 'unlogged'] } },
   environment: () => ({
     DATABASE_URL: 'postgres://postgres@db/unleash',

@@ -1,5 +1,10 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { completeOptions } from '../../src/controller/options.ts';
+import { simulateRun } from '../../src/controller/simulation.ts';
+import { preparedSystem } from '../../src/controller/user-module.ts';
+import { postgres } from '../../src/databases/postgres.ts';
+import type { SystemDefinition } from '../../src/system/definition.ts';
 import { withProgramFiles } from '../support/hosted-world.ts';
 import { isLong } from '../support/long.ts';
 import { besidePostgres } from '../support/postgres-world.ts';
@@ -15,15 +20,14 @@ it('gives each client what PostgreSQL keeps for it', async () => {
     'roles: ["postgres","web","web"]',
     'a temporary table of a client that has ended: "no error"',
     'notifications: ["a1","b2","b3"]',
-    'processes: true',
-    'advisory lock: [true,false,true]',
+    'settings made by a function: ["B","F"]',
+    'after another client has discarded all: ["B",2]',
     'advisory lock of a client that ends: [false,true]',
-    'an update is lost: 1',
-    'none is lost with a lock: 3',
+    'no update is lost with a lock: 2',
     'errors: ["22012","25P02"]',
-    'others meanwhile: 1',
     'still failed: "25P02"',
-    'after it: 1',
+    'after it: [1,1]',
+    'a savepoint: 7',
     'a transaction without an end: 1',
     'unknown database: "3D000"',
     'random: "string"',
@@ -33,22 +37,70 @@ it('gives each client what PostgreSQL keeps for it', async () => {
   expect(await besidePostgres(clients)).toEqual(lines);
 });
 
-it.each([
-  [
-    'create temp table own (id int)',
-    'select 1',
-    'create temp table if not exists Own (id int)',
-    'the temporary table own',
-  ],
-  ['insert into ids default values', 'insert into ids default values', 'select lastval()', 'lastval() or currval()'],
-])('refuses to show a client the state of another: %s', async (ofB, ofA, again, what) => {
+/** Each case has what the refusal names, and the requests of the clients a, b and a again. They follow each other after 200 ms. */
+const refused = [
+  ['an open transaction', 'begin; select 1', 'select 1'],
+  ['pg_sleep()', 'do $$ begin perform pg_sleep(0.01); exception when others then null; end $$'],
+  ['pg_sleep_for()', "select pg_sleep_for('1 s')"],
+  ['an open transaction', 'begin; savepoint s; select 1 / 0', 'select 1'],
+  ['advisory lock', 'do $$ begin perform pg_advisory_lock(7); end $$', 'select pg_try_advisory_lock(7)'],
+  ['a temporary table', 'select 1 as id into temp own', 'select 1'],
+  ['PREPARE', 'prepare p as select 1', 'prepare p as select 1'],
+  ['WITH HOLD', 'declare c cursor with hold for select 1', 'select 1'],
+  ['lastval()', "create sequence s; select nextval('s')", "select nextval('s')", 'select lastval()'],
+  ['idle_in_transaction_session_timeout', "set idle_in_transaction_session_timeout = '100ms'; begin", '', 'commit'],
+  ['pg_backend_pid()', 'select pg_backend_pid()'],
+  ['pg_terminate_backend()', 'select pg_terminate_backend(1)'],
+  ['pg_locks', 'select * from pg_locks'],
+  ['inside a function', "do $$ begin set app.tenant = 'a'; end $$"],
+  ['LISTEN in a transaction', 'begin; listen news'],
+  ['a second database', 'create database other'],
+  ['default settings', 'alter role postgres set search_path = other'],
+  ['COPY', "copy (select 1) to program 'cat'"],
+  ['a request after which', "do $$ begin copy (select 1) to program 'cat'; end $$"],
+  ['extension "postgis"', 'create extension postgis'],
+];
+
+it.each(isLong ? refused : refused.slice(0, 2))('refuses %s: %s', async (what, ...requests) => {
   const program = `import { connect } from ${JSON.stringify(join(import.meta.dirname, 'programs/queries.mjs'))};
-    const [a, b] = [await connect(), await connect()];
-    await a.query('create table ids (id serial); ${ofA}');
-    await b.query('${ofB}');
-    await a.query('${again}');`;
+    const clients = [await connect(), await connect()];
+    for (const [index, sql] of ${JSON.stringify(requests)}.entries()) {
+      if (sql !== '') clients[index % 2].query(sql).catch(() => undefined);
+      await new Promise((resolve) => setTimeout(resolve, 200));
+    }`;
   await withProgramFiles({ 'program.mjs': program }, async (folder) => {
-    expect(await besidePostgres(join(folder, 'program.mjs'))).toEqual([expect.stringContaining(what)]);
+    const [line] = await besidePostgres(join(folder, 'program.mjs'));
+    expect(line).toContain('cannot simulate');
+    expect(line).toContain(what);
+  });
+});
+
+it.runIf(isLong)('warns in the verdict that races were not tried, and gives no verdict after a refusal', async () => {
+  const main = `import http from 'node:http';
+    import { connect } from ${JSON.stringify(join(import.meta.dirname, 'programs/queries.mjs'))};
+    const db = await connect();
+    http.createServer((request, response) => {
+      db.query(decodeURIComponent(request.url.slice(1))).catch(() => undefined).then(() => response.end(JSON.stringify(crypto.randomUUID())));
+    }).listen(80);`;
+  await withProgramFiles({ 'main.mjs': main }, async (folder) => {
+    const run = async (sql: string) => {
+      const definition: SystemDefinition = {
+        ...{ name: 'ids', program: join(folder, 'main.mjs'), port: 80, nodes: 1, dependencies: { db: postgres() } },
+        clients: { 'unique-ids': (node) => ({ generate: () => node.get(`/${encodeURIComponent(sql)}`) }) },
+      };
+      const system = await preparedSystem(definition, definition.name, null);
+      return simulateRun(completeOptions({ backend: 'sim', system, nemeses: [], timeLimitMs: 1000 }, 1), {
+        system: system.definition,
+      });
+    };
+    expect((await run('select 1')).results).toMatchObject({
+      valid: true,
+      neverHit: [expect.stringMatching(/^races .* not tried.*server: true/)],
+    });
+    await expect(run('select pg_sleep(1)')).rejects.toMatchObject({
+      code: 'not-simulated',
+      remedy: expect.stringContaining('server: true'),
+    });
   });
 });
 

@@ -152,7 +152,7 @@ export function welcome(session: number, parameters: readonly (readonly [name: s
   ]);
 }
 
-/** The made-up backend process ID for a session. It is sent to the client at startup, and `pg_backend_pid` returns the same value. */
+/** The made-up backend process ID for a session. It is sent to the client at startup, and with its notifications. */
 export function processOf(session: number): number {
   return 1000 + session;
 }

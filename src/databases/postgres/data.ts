@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
@@ -7,8 +8,8 @@ import type { PGlite } from '@electric-sql/pglite';
 import type { DiskImage } from '../../base/file-system.ts';
 import { type FirstContent, firstContentUs } from './content.ts';
 import { dataPath, type EngineWorld, importPglite, PostgresEngine, pgliteVersion } from './engine.ts';
+import { guardFunctions, requireVisibleChanges } from './limits.ts';
 import type { MemoryNode, ModuleFiles } from './module.ts';
-import { sessionFunctions } from './session-functions.ts';
 import { sqlText } from './statements.ts';
 
 /** A server's files, keyed by path relative to the data directory. Each directory precedes its contents. A null value denotes a directory. */
@@ -41,6 +42,7 @@ export async function keepEmptyServer(): Promise<void> {
 }
 
 function filled(files: DataFiles, { database, user, sql }: FirstContent, engine: PostgresEngine): DataFiles {
+  requireVisibleChanges(sql);
   // Rename the database and the superuser directly in the catalog, because `alter` cannot rename those of its own session. A second database would
   // add hundreds of files, which the server goes through at each start.
   const statements = [
@@ -83,12 +85,13 @@ function worldInAdvance(): EngineWorld {
 
 /** The files for an empty server. PGlite takes seconds to build them, so they are cached next to this module and shipped in the published package. */
 async function emptyServer(engine: Promise<PostgresEngine>): Promise<DataFiles> {
-  const kept = join(import.meta.dirname, `empty-server-${pgliteVersion()}.br`);
+  const hash = createHash('sha256').update(guardFunctions).digest('hex').slice(0, 8);
+  const kept = join(import.meta.dirname, `empty-server-${pgliteVersion()}-${hash}.br`);
   const bytes = await readFile(kept).catch(() => null);
   if (bytes !== null)
     return deserialize(await promisify(brotliDecompress)(bytes, { chunkSize: chunkBytes })) as DataFiles;
   const loaded = await engine;
-  const made = changed(await initialized(), [sessionFunctions, ...unusedDatabase], loaded);
+  const made = changed(await initialized(), [guardFunctions, ...unusedDatabase], loaded);
   const params = { [constants.BROTLI_PARAM_QUALITY]: 5, [constants.BROTLI_PARAM_LGWIN]: 24 };
   const compressed = await promisify(brotliCompress)(serialize(made), { params });
   // Write to a temporary file and rename it, because other threads may be writing the same cache file. A failed write is ignored: if this directory

@@ -9,12 +9,9 @@ import { UsageError } from '../../base/errors.ts';
 import { columnsOf, fieldsOf, letterOf, message, splitMessages } from '../../hosted/postgres-messages.ts';
 import { createdExtensions, installExtension } from './extensions.ts';
 import type { ModuleFiles, PostgresModule } from './module.ts';
-import { sessionFile } from './session-functions.ts';
 
 /** The server's data directory, both in the WebAssembly module and on the simulated disk. */
 export const dataPath = '/data/postgres';
-
-const sessionDigits = 10;
 
 const sharedMemoryPath = '/dev/shm';
 
@@ -83,8 +80,6 @@ export class PostgresEngine {
   readonly #stack: number;
   readonly #extensions: Set<string>;
   readonly #streams: ModuleFiles['streams'];
-  /** The content of `sessionFile`. It is changed in place, which is much faster than writing the file. */
-  readonly #session = Buffer.alloc(sessionDigits, '0');
   #request: Uint8Array = new Uint8Array(0);
   #requestAt = 0;
   #replies: Uint8Array[] = [];
@@ -105,7 +100,6 @@ export class PostgresEngine {
       return length;
     }, 'ipi');
     module._pgl_set_rw_cbs(read, write);
-    module.FS.writeFile(sessionFile, this.#session, { canOwn: true });
     this.#memory = module.HEAPU8.slice(0, place.usedBytes());
     this.#stack = module.stackSave();
     this.#streams = [...module.FS.streams];
@@ -155,7 +149,6 @@ export class PostgresEngine {
     // A killed server leaves a megabyte of shared memory behind, in a file with a random name.
     for (const name of FS.readdir(sharedMemoryPath))
       if (name.startsWith('PostgreSQL.')) FS.unlink(`${sharedMemoryPath}/${name}`);
-    this.setSession(0);
     this.#place.world = world;
     this.#unmount();
     this.#unmount = mount(FS);
@@ -166,7 +159,7 @@ export class PostgresEngine {
     ]);
     this.#guarded(() => {
       module._pgl_setPGliteActive(1);
-      // `-O` allows system tables to be modified. This is needed to replace PostgreSQL's advisory lock functions with our own.
+      // `-O` allows system tables to be modified. This is needed to replace the functions that limits.ts guards.
       const status = module.callMain(['--single', '-O', '-j', ...words, '-D', dataPath, database]);
       if (status !== readyStatus) throw new ServerEnded(`the server ended with status ${status}`);
       module._pgl_startPGlite();
@@ -207,14 +200,6 @@ export class PostgresEngine {
       module._pgl_pq_flush();
     });
     return Buffer.concat(this.#replies.splice(0));
-  }
-
-  /**
-   * Sets the ID of the client session that the next request belongs to. All clients share one PostgreSQL session, so our SQL replacements for the
-   * advisory lock functions need this ID to tell the lock holders apart.
-   */
-  setSession(id: number): void {
-    this.#session.write(String(id).padStart(sessionDigits));
   }
 
   /** Runs SQL and returns the rows. Throws on the first error. */

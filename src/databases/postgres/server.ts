@@ -1,8 +1,6 @@
 import type { Clock, Timer } from '../../base/clock.ts';
-import { UsageError } from '../../base/errors.ts';
 import type { Sockets } from '../../base/sockets.ts';
 import {
-  errorMessage,
   fieldsOf,
   int32,
   letterOf,
@@ -13,23 +11,17 @@ import {
 } from '../../hosted/postgres-messages.ts';
 import { PostgresConnection, processOf, settingsIn, welcome } from './connection.ts';
 import type { PostgresEngine } from './engine.ts';
+import { timeoutMsOf } from './installed/virtual-sql.ts';
+import { pgliteRefusal, requireGenuineError, requireSupported, settingChangedCode } from './limits.ts';
 import { PostgresSession, type SessionRequest } from './session.ts';
-import { lockWaitCode } from './session-functions.ts';
-import {
-  beginsTransaction,
-  changesSettings,
-  createdTemporaryTables,
-  customSettingsIn,
-  dropsStatements,
-  listened,
-  mayTakeValues,
-  onlyReads,
-  readsLastValue,
-  sqlText,
-} from './statements.ts';
+import { applyListens, customSettingsIn, sqlText } from './statements.ts';
 
-/** How long a transaction may stay idle while it blocks other clients, in milliseconds. */
-const longestIdleMs = 5000;
+/**
+ * How long a client may be idle while others wait for it, and how long a request may wait in all. A short wait looks like a slow server. A longer
+ * one could cause timeouts that a real server would not, and the system would be blamed for them.
+ */
+const maxIdleMs = 80;
+const maxWaitMs = 1000;
 
 export interface ServerParts {
   readonly engine: PostgresEngine;
@@ -39,8 +31,6 @@ export interface ServerParts {
   readonly database: string;
   readonly user: string;
   readonly log: (line: string) => void;
-  /** Called with a sentence when the single session makes a difference to clients. */
-  readonly notTried: (what: string) => void;
   /** Called when PostgreSQL exits with an error, or with a `UsageError` if a request cannot be simulated. */
   readonly ended: (error: Error) => void;
 }
@@ -53,13 +43,8 @@ const toldParameters = [
 ];
 
 /**
- * A PostgreSQL server that multiplexes many clients onto an engine's single session. Each client has its own settings, prepared statements, advisory
- * locks and notifications.
- *
- * As long as a transaction has only performed reads, other clients can run between its requests, as in PostgreSQL. To allow this, the transaction is
- * rolled back, then restarted on its client's next request. Under `read committed` isolation each statement sees the latest committed data anyway, so
- * only `now()` shows the restart. Once a transaction has written or locked anything, all other clients wait for it to end. Real PostgreSQL would
- * block only those that need the same rows.
+ * A PostgreSQL server that lends an engine's single session to one client at a time. A client keeps it until its transaction has ended and it has
+ * no state left that others would see, such as a temporary table. Only settings, prepared statements and `LISTEN` are kept for each client.
  */
 export class PostgresServer {
   readonly #parts: ServerParts;
@@ -69,22 +54,18 @@ export class PostgresServer {
   readonly #walDelayMs: number;
   /** Whether a commit may return before its data is flushed to disk, because `synchronous_commit` may be off. */
   #commitsEarly: boolean;
-  /** The session whose settings are currently applied to the engine. */
+  /** The client that the engine served last. */
   #active: PostgresSession | null = null;
-  /** The session whose transaction is open in the engine. */
-  #owner: PostgresSession | null = null;
+  /** The active client's transaction status: idle, in a transaction, in a failed one, or null in the middle of an extended query. */
+  #status: string | null = 'I';
+  #lastResponseNs = 0;
+  #queue: SessionRequest[] = [];
   /** Maps each of the engine's prepared statements to the session that owns it. */
   readonly #statements = new Map<string, number>();
-  /** Maps the name of each temporary table to the session that created it last. */
-  readonly #temporaryTables = new Map<string, PostgresSession>();
-  /** The session that may have been the last to take a value from a sequence. */
-  #lastWriter: PostgresSession | null = null;
   #lastSession = 0;
-  #lastRequest = 0;
-  /** Counts the requests that may have released a lock. A request that is blocked on an advisory lock is retried only after this count changes. */
-  #progress = 0;
   #idle: Timer | null = null;
   #walWriter: Timer | null = null;
+  #isWalDue = false;
 
   constructor(parts: ServerParts) {
     this.#parts = parts;
@@ -105,7 +86,8 @@ export class PostgresServer {
       const connection: PostgresConnection = new PostgresConnection(socket, parts.clock, {
         opened: (parameters) => this.#open(connection, parameters),
         asked: (messages) => this.#ask(connection, messages),
-        cancelled: (id) => this.#cancel(id),
+        // A request runs at once or after a short wait, so it is as if every cancellation came too late.
+        cancelled: () => undefined,
         closed: () => this.#ask(connection, []),
       });
     });
@@ -139,212 +121,131 @@ export class PostgresServer {
   #ask(connection: PostgresConnection, messages: readonly PostgresMessage[]): void {
     const session = [...this.#sessions].find((each) => each.connection === connection);
     if (session === undefined) return;
-    this.#lastRequest += 1;
-    session.requests.push({ messages, number: this.#lastRequest });
+    // A client that only disconnects must not count as waiting.
+    const isGone =
+      messages.length === 0 && session !== this.#active && !this.#queue.some((each) => each.session === session);
+    if (isGone) this.#sessions.delete(session);
+    else this.#queue.push({ session, messages, arrivedNs: this.#parts.clock.nowNs() });
     this.#work();
   }
 
-  /**
-   * Cancels a session's oldest queued request. Only queued requests can be cancelled, because a request that starts running finishes before any other
-   * event is handled.
-   */
-  #cancel(process: number): void {
-    const session = [...this.#sessions].find(({ id }) => processOf(id) === process);
-    const request = session?.requests.shift();
-    if (session === undefined || request === undefined) return;
-    const state = session.transaction === null ? 'I' : 'E';
-    if (session.transaction !== null) session.transaction = { ...session.transaction, hasFailed: true };
-    const error = errorMessage('ERROR', '57014', 'canceling statement due to user request');
-    session.connection.send(Buffer.concat([error, message('Z', Buffer.from(state))]), false);
-  }
-
+  /** Runs requests in order of arrival. While the active client cannot give up the engine, only its own requests run. */
   #work(): void {
+    const { clock, ended } = this.#parts;
     try {
-      for (let next = this.#next(); next !== null; next = this.#next()) this.#run(...next);
-      this.#watchOwner();
-    } catch (error) {
-      this.#parts.ended(error as Error);
-    }
-  }
-
-  /** The oldest request that can run now. */
-  #next(): readonly [PostgresSession, SessionRequest] | null {
-    const waiting = [...this.#sessions]
-      .filter(({ requests, waitedAt }) => requests.length > 0 && waitedAt !== this.#progress)
-      .sort((one, other) => (one.requests[0]?.number ?? 0) - (other.requests[0]?.number ?? 0));
-    for (const session of waiting) {
-      const isFree = this.#owner === null || this.#owner === session || this.#suspend(this.#owner);
-      const request = isFree ? session.requests.shift() : undefined;
-      if (request !== undefined) return [session, request];
-    }
-    return null;
-  }
-
-  /**
-   * Frees the engine for another client by rolling back the open transaction, which is restarted on its client's next request. This is done only if
-   * no work is lost: the transaction has already failed, or it has only read under `read committed`. Returns whether the engine is now free.
-   */
-  #suspend(owner: PostgresSession): boolean {
-    const { transaction } = owner;
-    if (transaction === null || transaction.begin === null) return false;
-    if (!transaction.hasFailed) {
-      if (!transaction.hasOnlyRead) return false;
-      const [row] = this.#parts.engine.query(
-        `select pg_current_xact_id_if_assigned() is null and current_setting('transaction_isolation') = 'read committed'`,
-      );
-      if (row?.[0] !== 't') {
-        owner.transaction = { ...transaction, hasOnlyRead: false };
-        return false;
+      for (let [first] = this.#queue; first !== undefined; [first] = this.#queue) {
+        const held = first.session === this.#active ? null : this.#heldState();
+        const next = held === null ? first : this.#queue.find(({ session }) => session === this.#active);
+        if (next === undefined) {
+          this.#idle ??= clock.setTimer(maxIdleMs, () =>
+            ended(pgliteRefusal(`a client that is idle for ${maxIdleMs} ms with ${held} while another client waits`)),
+          );
+          return;
+        }
+        if (held !== null && clock.nowNs() - first.arrivedNs > maxWaitMs * 1e6)
+          throw pgliteRefusal(`a request that waits ${maxWaitMs} ms for the transactions of other clients`);
+        this.#idle?.cancel();
+        this.#idle = null;
+        this.#queue = this.#queue.filter((request) => request !== next);
+        if (next.messages.length === 0) this.#close(next.session);
+        else if (this.#activate(next.session)) this.#run(next);
       }
+    } catch (error) {
+      ended(error as Error);
     }
-    this.#rollBack(owner);
-    return true;
   }
 
-  #rollBack(owner: PostgresSession): void {
-    this.#parts.engine.query('rollback');
-    owner.isSuspended = true;
-    this.#owner = null;
+  /** Describes what keeps the active client from giving up the engine. Returns null if nothing does. */
+  #heldState(): string | null {
+    if (this.#active === null) return null;
+    return this.#status === 'I'
+      ? (this.#query('select pg_catalog.session_state()')[0]?.[0] ?? null)
+      : 'an open transaction';
   }
 
-  #run(session: PostgresSession, request: SessionRequest): void {
+  #run({ session, messages: request }: SessionRequest): void {
     const { engine, clock } = this.#parts;
     const startNs = clock.nowNs();
-    if (request.messages.length === 0) {
-      this.#close(session);
-      return;
-    }
-    if (!this.#enter(session)) return;
-    const before = session.transaction;
-    const statements = session.statementsIn(request.messages);
-    const { translated, parsesOfClient } = session.translated(request.messages, this.#statements);
-    for (const sql of statements) {
-      this.#requireOwnState(session, sql);
-      engine.prepareFor(sql);
-    }
+    this.#requireNoIdleTimeout((startNs - this.#lastResponseNs) / 1e6);
+    const sql = session.statementsIn(request).join(';');
+    requireSupported(sql);
+    engine.prepareFor(sql);
+    const { translated, parsesOfClient } = session.translated(request, this.#statements);
     const isCopy = translated.some((each) => letterOf(each) === 'c' || letterOf(each) === 'f');
     const { messages } = splitMessages(engine.run(Buffer.concat(translated)));
-    const error = messages.find((each) => letterOf(each) === 'E');
     const ready = messages.findLast((each) => letterOf(each) === 'Z');
-    const state = ready === undefined ? null : String.fromCharCode(ready[5] ?? 0);
-    if (error !== undefined && fieldsOf(error).get('C') === lockWaitCode) {
-      const canWait = before === null ? state === 'I' : before.hasOnlyRead && before.begin !== null;
-      if (canWait) {
-        if (before !== null) this.#rollBack(session);
-        session.requests.unshift(request);
-        session.waitedAt = this.#progress;
-        return;
-      }
-    }
-    for (const sql of statements) this.#note(session, sql);
-    if (statements.some(changesSettings)) {
-      session.hasChangedSettings = true;
-      for (const name of customSettingsIn(Buffer.concat(request.messages).toString())) session.customSettings.add(name);
-    }
-    const hasOnlyRead = statements.every(onlyReads);
-    const [first = ''] = statements;
-    if (state === 'I') session.transaction = null;
-    else if (before === null) {
-      const begin = state !== null && statements.length === 1 && beginsTransaction(first) ? first : null;
-      session.transaction = { begin, hasOnlyRead: true, hasFailed: state === 'E' };
-    } else {
-      session.transaction = { ...before, hasOnlyRead: before.hasOnlyRead && hasOnlyRead, hasFailed: state === 'E' };
-    }
-    this.#owner = session.transaction === null ? null : session;
-    if (!hasOnlyRead) {
-      this.#progress += 1;
-      if (this.#commitsEarly) this.#writeWalSoon();
-    }
+    this.#status = ready === undefined ? null : String.fromCharCode(ready[5] ?? 0);
+    this.#lastResponseNs = clock.nowNs();
+    this.#commitsEarly ||= Buffer.concat(request).includes('synchronous_commit');
     const replies = messages.filter((each) => {
       const letter = letterOf(each);
-      if (letter === 'A') this.#notify(session, each);
       if (letter === '1') return parsesOfClient.shift() ?? true;
-      return letter !== 'A' && !(letter === 'G' && isCopy);
+      if (letter === 'C') this.#completed(session, textsIn(each, 1)[0] ?? '', sql);
+      if (letter === 'A') this.#notify(session, each);
+      if (letter !== 'E' && letter !== 'N') return letter !== 'A' && !(letter === 'G' && isCopy);
+      const { C: code = '', M: text = '' } = Object.fromEntries(fieldsOf(each));
+      requireGenuineError(code, text);
+      if (code !== settingChangedCode) return true;
+      session.settingsChanged([text]);
+      return false;
     });
     session.connection.send(Buffer.concat(replies), clock.nowNs() > startNs);
+    if (this.#commitsEarly) this.#writeWalSoon();
   }
 
-  /** Applies a session's settings to the engine and resumes the session's transaction. Returns false if the settings are invalid. */
-  #enter(session: PostgresSession): boolean {
-    const { engine, user } = this.#parts;
+  /** Records what a completed command has changed in its client's session. `tag` is PostgreSQL's name for the command. */
+  #completed(session: PostgresSession, tag: string, sql: string): void {
+    if (['SET', 'RESET', 'DISCARD ALL'].includes(tag)) session.settingsChanged(customSettingsIn(sql));
+    if (tag === 'DISCARD ALL' || tag === 'DEALLOCATE ALL') this.#statements.clear();
+    if (!['LISTEN', 'UNLISTEN', 'DISCARD ALL'].includes(tag)) return;
+    if (this.#status !== 'I') throw pgliteRefusal(`${tag} in a transaction`);
+    applyListens(tag === 'DISCARD ALL' ? 'unlisten *' : sql, session.channels);
+    // One client's `unlisten` has unsubscribed the others too.
+    const channels = new Set([...this.#sessions].flatMap((each) => [...each.channels]));
+    this.#query([...channels].map((channel) => `listen "${channel.replaceAll('"', '""')}"`).join(';'));
+  }
+
+  /** The engine has no timers, so it would let a transaction go on that a real server has ended. */
+  #requireNoIdleTimeout(idleMs: number): void {
+    if (this.#status !== 'T' || idleMs < maxIdleMs) return;
+    const name = 'idle_in_transaction_session_timeout';
+    // Unlike `select`, `show` takes no snapshot.
+    const timeoutMs = timeoutMsOf(this.#query(`show ${name}`)[0]?.[0] ?? '0');
+    if (timeoutMs > 0 && idleMs >= timeoutMs) throw pgliteRefusal(`an expired ${name}`);
+  }
+
+  /** Lends the engine to a client, with that client's settings. Returns false if the settings are invalid. */
+  #activate(session: PostgresSession): boolean {
     const previous = this.#active;
-    if (previous !== session) {
-      if (previous?.hasChangedSettings === true) this.#readSettings(previous);
-      const isChanged = previous === null || previous.settings.length > 0;
-      this.#active = session;
-      engine.setSession(session.id);
-      // A single-user server has no default user to go back to, so the user is named.
-      const reset = isChanged ? [`set session authorization ${sqlText(user)}`, 'set role none', 'reset all'] : [];
-      const set = session.settings.map(
-        ([name, value]) => `select set_config(${sqlText(name)}, ${sqlText(value)}, false)`,
-      );
-      try {
-        if (reset.length + set.length > 0) engine.query([...reset, ...set].join(';'));
-      } catch (error) {
-        session.settings = [['application_name', '']];
-        session.connection.refuse('22023', (error as Error).message);
-        return false;
-      }
+    if (previous === session) return true;
+    if (previous?.hasChangedSettings === true) this.#readSettings(previous);
+    this.#active = session;
+    // A single-user server has no default user to go back to, so the user is named.
+    const reset = [`set session authorization ${sqlText(this.#parts.user)}`, 'set role none', 'reset all'];
+    const set = session.settings.map(
+      ([name, value]) => `select pg_catalog.real_set_config(${sqlText(name)}, ${sqlText(value)}, false)`,
+    );
+    try {
+      this.#query(['discard sequences', ...(previous?.settings.length === 0 ? [] : reset), ...set].join(';'));
+      return true;
+    } catch (error) {
+      session.connection.refuse('22023', (error as Error).message);
+      return false;
     }
-    if (!session.isSuspended) return true;
-    session.isSuspended = false;
-    engine.query(session.transaction?.begin ?? 'begin');
-    // The transaction had failed before it was rolled back. Make the restarted one fail too, so that it rejects all statements until the client ends
-    // it.
-    if (session.transaction?.hasFailed === true) engine.run(message('Q', 'select 1 / 0'));
-    return true;
   }
 
   #readSettings(session: PostgresSession): void {
     session.hasChangedSettings = false;
-    const { engine, user } = this.#parts;
     const custom = [...session.customSettings].map(sqlText).join();
     // The user and the role come last, because they may lack the right to change the other settings.
-    session.settings = engine
-      .query(`select name, setting from pg_settings where source = 'session';
+    session.settings = this.#query(`select name, setting from pg_settings where source = 'session';
         select name, current_setting(name, true) from unnest(array[${custom}]::text[]) name
           where current_setting(name, true) <> '' and name not in (select name from pg_settings);
-        select 'session_authorization', session_user where session_user <> ${sqlText(user)};
-        select 'role', current_user where current_user <> session_user`)
-      .map(([name, value]) => [name ?? '', value ?? '']);
-    session.customSettings.clear();
-    for (const [name] of session.settings) if (name.includes('.')) session.customSettings.add(name);
-  }
-
-  /** Ends the simulation if a statement would see state that PostgreSQL keeps for each client, but that another client has left in the shared session. */
-  #requireOwnState(session: PostgresSession, sql: string): void {
-    if (readsLastValue(sql) && !mayTakeValues(sql) && (this.#lastWriter ?? session) !== session)
-      throw sharedState('lastval() or currval() after another client has inserted rows');
-    for (const name of createdTemporaryTables(sql)) {
-      const isOthers = (this.#temporaryTables.get(name) ?? session) !== session;
-      const exists = `select to_regclass(${sqlText(`pg_temp.${name}`)}) is not null`;
-      // A failed transaction refuses this statement, and would refuse the query too.
-      if (session.transaction?.hasFailed === true) return;
-      if (isOthers && this.#parts.engine.query(exists)[0]?.[0] === 't')
-        throw sharedState(`two clients with the temporary table ${name}`);
-      this.#temporaryTables.set(name, session);
-    }
-  }
-
-  /** Records a statement's effects on its session's state. */
-  #note(session: PostgresSession, sql: string): void {
-    if (mayTakeValues(sql)) this.#lastWriter = session;
-    if (/synchronous_commit/i.test(sql)) this.#commitsEarly = true;
-    if (/advisory/i.test(sql)) session.mayHoldLocks = true;
-    if (dropsStatements(sql)) {
-      this.#statements.clear();
-      session.forgetStatements();
-    }
-    if (listened(sql, session.channels)) this.#listenAgain();
-  }
-
-  /**
-   * Resubscribes the engine to every channel that some client listens on. All clients share the engine's single session, so one client's `unlisten`
-   * also unsubscribes the others.
-   */
-  #listenAgain(): void {
-    const channels = new Set([...this.#sessions].flatMap((each) => [...each.channels]));
-    for (const channel of channels) this.#parts.engine.query(`listen "${channel.replaceAll('"', '""')}"`);
+        select 'session_authorization', session_user where session_user <> ${sqlText(this.#parts.user)};
+        select 'role', current_user where current_user <> session_user`).map(([name, value]) => [
+      name ?? '',
+      value ?? '',
+    ]);
   }
 
   /** Sends a notification to all sessions listening on its channel. */
@@ -356,53 +257,39 @@ export class PostgresServer {
 
   /** Closes a session whose client has disconnected. */
   #close(session: PostgresSession): void {
-    const { engine } = this.#parts;
-    if (this.#owner === session) {
-      engine.query('rollback');
-      this.#owner = null;
-    }
-    session.isSuspended = false;
-    session.transaction = null;
-    if (session.mayHoldLocks && this.#enter(session)) engine.query('select pg_advisory_unlock_all()');
-    for (const [name, owner] of this.#temporaryTables) {
-      if (owner !== session) continue;
-      this.#temporaryTables.delete(name);
-      if (this.#enter(session)) engine.run(message('Q', `drop table if exists pg_temp.${name} cascade`));
-    }
     this.#sessions.delete(session);
-    this.#progress += 1;
+    if (this.#active !== session) return;
+    // After an error in an extended query, the engine skips everything until `Sync`. Without an error, `Sync` would commit, so one is provoked.
+    if (this.#status === null)
+      this.#parts.engine.run(Buffer.concat([message('P', '', '?', Buffer.alloc(2)), message('S')]));
+    if (this.#status !== 'I') this.#query('rollback');
+    this.#query('close all; deallocate all; discard temp; select pg_catalog.pg_advisory_unlock_all()');
+    this.#statements.clear();
+    this.#status = 'I';
+    this.#active = null;
+    this.#writeWalIfDue();
   }
 
-  /** Terminates a transaction that stays idle for too long while blocking other clients. */
-  #watchOwner(): void {
-    this.#idle?.cancel();
-    this.#idle = null;
-    const owner = this.#owner;
-    const { clock, log } = this.#parts;
-    if (owner === null || ![...this.#sessions].some(({ requests }) => requests.length > 0)) return;
-    this.#parts.notTried('transactions did not overlap after their first write, even if they used different rows');
-    this.#idle = clock.setTimer(longestIdleMs, () => {
-      const text = 'terminating connection due to idle-in-transaction timeout';
-      log(`FATAL:  ${text}: others have waited for this transaction for ${longestIdleMs / 1000} s`);
-      this.#parts.notTried(
-        `a transaction was ended after others had waited ${longestIdleMs / 1000} s for it, which PostgreSQL would not do`,
-      );
-      owner.connection.refuse('25P03', text);
-    });
+  /** Runs SQL of the server's own. Any simple query drops the unnamed prepared statement. */
+  #query(sql: string): ReturnType<PostgresEngine['query']> {
+    this.#statements.delete('');
+    return this.#parts.engine.query(sql);
   }
 
   /** Flushes committed transactions to disk, like a real server's `walwriter` process. */
   #writeWalSoon(): void {
     this.#walWriter ??= this.#parts.clock.setTimer(this.#walDelayMs, () => {
       this.#walWriter = null;
-      if (this.#owner?.transaction?.hasFailed === true) this.#writeWalSoon();
-      else this.#parts.engine.query(`select pg_logical_emit_message(false, '', '', true)`);
+      this.#isWalDue = true;
+      this.#writeWalIfDue();
     });
+    this.#writeWalIfDue();
   }
-}
 
-function sharedState(what: string): UsageError {
-  return new UsageError('not-simulated', `postgres() cannot simulate ${what}, because all clients share one session`, {
-    remedy: 'Use postgres({ server: true }), or `--backend docker`.',
-  });
+  /** The flush is a query, so it waits until the open transaction has ended. */
+  #writeWalIfDue(): void {
+    if (!this.#isWalDue || this.#status !== 'I') return;
+    this.#isWalDue = false;
+    this.#query(`select pg_logical_emit_message(false, '', '', true)`);
+  }
 }

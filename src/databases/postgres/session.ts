@@ -1,23 +1,12 @@
 import { letterOf, message, type PostgresMessage, textsIn } from '../../hosted/postgres-messages.ts';
 import type { PostgresConnection } from './connection.ts';
 
-/** A batch of client messages that PostgreSQL answers as a unit. */
+/** A batch of client messages that PostgreSQL answers as a unit. It is empty if the client has disconnected. */
 export interface SessionRequest {
+  readonly session: PostgresSession;
   readonly messages: readonly PostgresMessage[];
-  /** The request's sequence number across all clients. */
-  readonly number: number;
-}
-
-/** A client's open transaction. */
-export interface Transaction {
-  /**
-   * The statement that started the transaction, such as `BEGIN`. It is run again to restart the transaction after a rollback that lets other clients
-   * run. Null if the transaction cannot be restarted.
-   */
-  readonly begin: string | null;
-  /** Whether the transaction has only performed reads so far, judging by its SQL text. */
-  readonly hasOnlyRead: boolean;
-  readonly hasFailed: boolean;
+  /** The virtual time of its arrival. */
+  readonly arrivedNs: number;
 }
 
 interface Prepared {
@@ -31,26 +20,13 @@ interface Prepared {
 export class PostgresSession {
   readonly id: number;
   readonly connection: PostgresConnection;
-  readonly requests: SessionRequest[] = [];
   readonly channels = new Set<string>();
   /** The settings that differ from the server's defaults. */
   settings: readonly (readonly [name: string, value: string])[];
   /** Whether the settings may have changed since they were last read from the server. */
   hasChangedSettings = false;
-  /** The possible names of its custom settings. PostgreSQL does not list such settings, so they are collected from requests. */
+  /** The names of its custom settings. PostgreSQL does not list such settings, so they are collected from requests. */
   readonly customSettings = new Set<string>();
-  mayHoldLocks = false;
-  transaction: Transaction | null = null;
-  /**
-   * Whether the server has rolled back this client's transaction so that other clients can run. The client is not told, and the transaction is
-   * restarted on its next request.
-   */
-  isSuspended = false;
-  /**
-   * The server's count of possible lock releases at the time this session's oldest request last blocked on a lock. The request is retried once that
-   * count changes.
-   */
-  waitedAt = -1;
   readonly #prepared = new Map<string, Prepared>();
   #statements = 0;
 
@@ -61,8 +37,9 @@ export class PostgresSession {
     for (const [name] of settings) if (name.includes('.')) this.customSettings.add(name);
   }
 
-  forgetStatements(): void {
-    this.#prepared.clear();
+  settingsChanged(names: readonly string[]): void {
+    this.hasChangedSettings = true;
+    for (const name of names) if (name.includes('.')) this.customSettings.add(name);
   }
 
   /** The SQL text of each statement that the messages execute. */

@@ -6,6 +6,7 @@ import { type DescribedServer, wallUsOf } from './content.ts';
 import { firstFiles } from './data.ts';
 import { mountFiles } from './disk.ts';
 import { dataPath, PostgresEngine } from './engine.ts';
+import { pgliteRefusal } from './limits.ts';
 import { PostgresServer } from './server.ts';
 
 /** PostgreSQL engines left over from finished simulations on this thread. They are reused instead of loading new ones. */
@@ -39,10 +40,15 @@ export async function simulatePostgres(
   const mount = (FS: Parameters<typeof mountFiles>[0]) => mountFiles(FS, files, dataPath, failed);
   const { database, user } = content;
   engine.start({ world, database, settings, mount });
-  const ended = (error: Error): void =>
-    machine.exit(error instanceof UsageError ? error : new Error(error.message, { cause: diskError ?? error }));
-  const notTried = (what: string): void =>
-    machine.notTried(`on ${machine.node}, ${what}; postgres({ server: true }) has no such limit`);
+  const ended = (error: Error): void => {
+    if (error instanceof UsageError) machine.exit(error);
+    // Unless its disk has failed, a real server survives any request.
+    else if (diskError === undefined) machine.exit(pgliteRefusal(`a request after which ${error.message}`));
+    else machine.exit(new Error(error.message, { cause: diskError }));
+  };
+  machine.notTried(
+    `races between SQL transactions were not tried, because ${machine.node} ran one at a time; postgres({ server: true }) lets them overlap`,
+  );
   const sockets = tracedSockets(machine);
-  new PostgresServer({ engine, clock, sockets, port, database, user, log: machine.log, notTried, ended });
+  new PostgresServer({ engine, clock, sockets, port, database, user, log: machine.log, ended });
 }

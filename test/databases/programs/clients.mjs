@@ -32,7 +32,10 @@ say('roles', users);
 await a.query('reset role');
 await web.query('create temp table own (value int)');
 await web.end();
-say('a temporary table of a client that has ended', await codeOf(b.query('create temp table own (value int)')));
+say(
+  'a temporary table of a client that has ended',
+  await codeOf(b.query('create temp table own (value int); drop table own')),
+);
 
 const heard = [];
 for (const [name, client] of Object.entries({ a, b }))
@@ -48,9 +51,17 @@ await Promise.all([b.query('select 1'), sleep(10).then(() => a.query('commit'))]
 await sleep(10);
 say('notifications', heard);
 
-say('processes', (await oneOf(a, 'select pg_backend_pid()')) !== (await oneOf(b, 'select pg_backend_pid()')));
-const lock = 'select pg_try_advisory_lock(7)';
-say('advisory lock', [await oneOf(a, lock), await oneOf(b, lock), await oneOf(a, 'select pg_advisory_unlock(7)')]);
+await a.query(
+  `create function set_tenant(name text) returns text language sql as $$ select set_config('app.' || 'tenant', name, false) $$`,
+);
+await a.query("select set_tenant('F')");
+say('settings made by a function', [await oneOf(b, tenant), await oneOf(a, tenant)]);
+await a.query('discard all');
+say('after another client has discarded all', [
+  await oneOf(b, tenant),
+  await oneOf(b, { name: 'q', text: 'select 2' }),
+]);
+
 await a.query('select pg_advisory_lock(8)');
 let hasLock = false;
 const waiting = b.query('select pg_advisory_lock(8)').then(() => {
@@ -66,24 +77,29 @@ await b.query('select pg_advisory_unlock_all()');
 const c = await connect();
 await c.query('create table counts (id int primary key, value int)');
 await c.query('insert into counts values (1, 0)');
-const countUp = async (client, lockWords) => {
+const countUp = async (client) => {
   await client.query('begin');
-  const value = await oneOf(client, `select value from counts where id = $1 ${lockWords}`, [1]);
+  const value = await oneOf(client, 'select value from counts where id = $1 for update', [1]);
   await sleep(5);
   await client.query('update counts set value = $1 where id = 1', [value + 1]);
   await client.query('commit');
 };
-await Promise.all([b, c].map((client) => countUp(client, '')));
-say('an update is lost', await oneOf(c, 'select value from counts'));
-await Promise.all([b, c].map((client) => countUp(client, 'for update')));
-say('none is lost with a lock', await oneOf(c, 'select value from counts'));
+await Promise.all([b, c].map(countUp));
+say('no update is lost with a lock', await oneOf(c, 'select value from counts'));
 
 await b.query('begin');
 say('errors', [await codeOf(b.query('select 1 / 0')), await codeOf(b.query('select 1'))]);
-say('others meanwhile', await oneOf(c, 'select 1'));
+const meanwhile = oneOf(c, 'select 1');
+await sleep(10);
 say('still failed', await codeOf(b.query('select 1')));
 await b.query('rollback');
-say('after it', await oneOf(b, 'select 1'));
+say('after it', [await meanwhile, await oneOf(b, 'select 1')]);
+await b.query('begin; update counts set value = 7; savepoint s');
+await codeOf(b.query('insert into counts values (1, 0)'));
+const bystander = c.query('select 1');
+await sleep(10);
+await Promise.all([b.query('rollback to savepoint s; commit'), bystander]);
+say('a savepoint', await oneOf(c, 'select value from counts'));
 await b.query('begin');
 await b.query('insert into counts values (2, 0)');
 await b.end();
