@@ -111,7 +111,7 @@ function hostedCluster(): object {
 
 /** Creates `node:os` for a simulated program. It reports fixed CPU and memory values. */
 function hostedSystem({ name, addresses }: HostedProcess, process: NodeJS.Process): ModuleExports {
-  const address = addresses.addressOf(name) ?? '127.0.0.1';
+  const address = addresses.ownAddress;
   const network = { address, netmask: '255.255.0.0', family: 'IPv4', mac: '02:00:00:00:00:01', internal: false };
   const processor = { model: 'simulated', speed: 1000, times: { user: 0, nice: 0, sys: 0, idle: 0, irq: 0 } };
   return replacedModule(os, {

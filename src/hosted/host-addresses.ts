@@ -34,8 +34,15 @@ export class HostAddresses {
 
   /** Looks up the current address of a node or other host by name. Returns undefined if the name is unknown. */
   addressOf(name: string): string | undefined {
-    const node = this.#nodes.find((each) => each.name === name);
-    return this.#addresses.get(node?.host ?? name);
+    // A node's `host` in the plan comes first, because it may be the name of another node, which had that address before.
+    const node = this.#nodes.find(({ host }) => host === name);
+    return this.#addresses.get(this.#hostOf(node?.name ?? name));
+  }
+
+  /** The simulated host that a machine is currently on. */
+  #hostOf(machine: string): string {
+    const node = this.#nodes.find(({ name }) => name === machine);
+    return node?.address ?? node?.host ?? machine;
   }
 
   /** Returns the simulated host name for an address, or undefined if no host has that address. */
@@ -44,15 +51,19 @@ export class HostAddresses {
     return isLoopback(plain) || unspecified.includes(plain) ? this.ownHost : this.#hosts.get(plain);
   }
 
-  /** A simulated host's IP address. The local machine is 127.0.0.1, and unknown hosts are 10.0.0.254. */
-  ofHost(host: string): string {
-    return host === this.ownHost ? '127.0.0.1' : (this.#addresses.get(host) ?? '10.0.0.254');
+  /** A machine's current IP address. The local machine is 127.0.0.1, and unknown machines are 10.0.0.254. */
+  ofMachine(name: string): string {
+    return name === this.#machine.node ? '127.0.0.1' : (this.#addresses.get(this.#hostOf(name)) ?? '10.0.0.254');
+  }
+
+  /** This machine's IP address, as other machines see it. */
+  get ownAddress(): string {
+    return this.#addresses.get(this.ownHost) ?? '127.0.0.1';
   }
 
   /** This machine's host name on the simulated network. */
   get ownHost(): string {
-    const { node } = this.#machine;
-    return this.#nodes.find((each) => each.name === node)?.host ?? node;
+    return this.#hostOf(this.#machine.node);
   }
 
   get #nodes(): readonly PlannedNode[] {

@@ -117,7 +117,7 @@ export class HostedSocket extends adoptingClass(Duplex) {
     const { addresses } = this.#host.hosted;
     if (this.#isOpen && this.#kernel !== null && !this.#isUnix) {
       const { host, port } = this.#kernel.remote;
-      this.#remote ??= { address: addresses.ofHost(host), family: 'IPv4', port };
+      this.#remote ??= { address: addresses.ofMachine(host), family: 'IPv4', port };
     }
     return this.#remote;
   }
@@ -125,9 +125,8 @@ export class HostedSocket extends adoptingClass(Duplex) {
   get #localEnd(): AddressInfo | undefined {
     const { addresses, name } = this.#host.hosted;
     if (this.#isOpen && this.#kernel !== null && !this.#isUnix) {
-      const { local, remote } = this.#kernel;
-      const address = remote.host === addresses.ownHost ? '127.0.0.1' : (addresses.addressOf(name) ?? '127.0.0.1');
-      this.#local ??= { address, family: 'IPv4', port: local.port };
+      const address = this.#kernel.remote.host === name ? '127.0.0.1' : addresses.ownAddress;
+      this.#local ??= { address, family: 'IPv4', port: this.#kernel.local.port };
     }
     return this.#local;
   }

@@ -66,5 +66,6 @@ function faultOf(
 }
 
 function addressOf(cluster: Cluster, node: string): string {
-  return plannedNodes(cluster, [node])[0]?.host ?? 'no address';
+  const [planned] = plannedNodes(cluster, [node]);
+  return planned?.address ?? planned?.host ?? 'no address';
 }

@@ -250,6 +250,11 @@ export interface PlannedNode {
    * also reach each other by name.
    */
   readonly host: string;
+  /**
+   * Only for a simulated `program`, whose `host` is a DNS name that follows the node: the node's current address on the simulated network. It changes
+   * with `restart:addresses=new`, and may be one that another node had before.
+   */
+  readonly address?: string;
 }
 
 export interface ClusterPlan<Options extends string = string> {

@@ -232,8 +232,8 @@ export function memoryNetwork(clock: VirtualClock, random: Random, options: Memo
     return {
       listen: (port, accept, reach = 'everywhere') => sockets.listen(port, process, accept, reach),
       connect: (address, events) => {
-        // A host can reach itself by name even after its address has changed.
-        const route = routeFrom(name, address, address.host === name ? name : hostAt(address.host));
+        // A host can reach itself by name even after its address has changed, unless another host has taken that address.
+        const route = routeFrom(name, address, hostAt(address.host) ?? (address.host === name ? name : null));
         const pipe = new Pipe(socketWire, route.there, route.back);
         const client = sockets.client(pipe, process, { host: route.there.to, port: address.port });
         client.observe(events);

@@ -192,7 +192,11 @@ export class SimCluster implements Cluster {
   }
 
   get plan(): ClusterPlan {
-    const planned = (name: string) => ({ name, host: this.#addressOf(name) });
+    const planned = (name: string) => ({
+      name,
+      host: this.#hostOf(name),
+      ...(this.system.program !== undefined && { address: this.#addressOf(name) }),
+    });
     const { nodes, seed, systemOptions = {} } = this.#options;
     const dependencies = this.nodes.slice(nodes.length).map(planned);
     return { id: 'simulation', seed, nodes: nodes.map(planned), dependencies, options: systemOptions };
@@ -228,11 +232,11 @@ export class SimCluster implements Cluster {
   }
 
   clientAddress(node: string): Address {
-    return { host: this.#addressOf(node), port: programOf(this.system, node).port };
+    return { host: this.#hostOf(node), port: programOf(this.system, node).port };
   }
 
   async reach(node: string, port: number): Promise<Address> {
-    return { host: this.#addressOf(node), port };
+    return { host: this.#hostOf(node), port };
   }
 
   call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>): void {
@@ -301,8 +305,8 @@ export class SimCluster implements Cluster {
   async observe(name: string): Promise<NodeObservation> {
     const { state, death, starts } = this.#node(name);
     const observer = this.#world.network.host(observerHost);
-    const { host, port } = this.clientAddress(name);
-    const tried = await tryConnect(this.clock, observer, host, port);
+    const { port } = this.clientAddress(name);
+    const tried = await tryConnect(this.clock, observer, this.#addressOf(name), port);
     // An ordinary Node.js program listens through `Sockets`, whose ports a connection of `Network` does not reach.
     const connection = tried === 'refused' && this.#world.network.acceptsSockets(name, port) ? 'accepted' : tried;
     return {
@@ -576,6 +580,11 @@ export class SimCluster implements Cluster {
   #mustRun(): void {
     if (this.#stopped) throw new ChaosError('stopped', 'the cluster has been stopped');
     if (this.#nodes.size === 0) throw new ChaosError('not-started', 'the cluster has not been started');
+  }
+
+  /** Programs and their clients resolve names by DNS, so they get the node's name. A `simulate` function uses the network's addresses directly. */
+  #hostOf(name: string): string {
+    return this.system.program === undefined ? this.#addressOf(name) : name;
   }
 
   #addressOf(name: string): string {
