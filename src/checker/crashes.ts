@@ -29,11 +29,10 @@ export interface NodeCrashValue {
  * supervisor. If the node was killed from outside, by a person or because the machine ran out of memory, the verdict is `unknown`.
  */
 export function checkCrashes(history: readonly Operation[]): CheckerResult {
-  const ends = history.filter(({ f, type, process }) => process === 'nemesis' && f === 'node-crash' && type === 'info');
   const anomalies: Anomaly[] = [];
   const fromOutside: string[] = [];
   const restarted: string[] = [];
-  for (const { index, value } of ends) {
+  for (const { index, value } of crashesIn(history)) {
     const end = value as NodeCrashValue;
     if (end.restart !== undefined) {
       restarted.push(end.node);
@@ -57,6 +56,23 @@ export function checkCrashes(history: readonly Operation[]): CheckerResult {
   if (restarted.length === 0) return { valid: true, reason: 'no node ended by itself', anomalies };
   const times = `${counted(restarted.length, 'time')} a node ended by itself and was started again`;
   return { valid: true, reason: `${times} (${enumeration([...new Set(restarted)].sort())})`, anomalies };
+}
+
+function crashesIn(history: readonly Operation[]): readonly Operation[] {
+  return history.filter(({ f, type, process }) => process === 'nemesis' && f === 'node-crash' && type === 'info');
+}
+
+/** Warns about the crashes that a supervisor covered up. They are no anomaly, but may well be bugs. Returns no sentence if there were none. */
+export function restartWarnings(history: readonly Operation[]): readonly string[] {
+  const crashes = crashesIn(history)
+    .map(({ value }) => value as NodeCrashValue)
+    .filter(({ restart }) => restart !== undefined);
+  const last = crashes.at(-1);
+  if (last === undefined) return [];
+  const nodes = enumeration([...new Set(crashes.map(({ node }) => node))].sort());
+  return [
+    `${counted(crashes.length, 'crash', 'crashes')} of ${nodes}, each followed by a restart. ${crashInWords(last)}`,
+  ];
 }
 
 /** Describes a crash. Quotes the last line of output, unless the kernel killed the process. */

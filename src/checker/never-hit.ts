@@ -48,6 +48,11 @@ function isConnection(value: unknown): value is NodeConnection {
 /** The name of the nemesis operation that lists what the run skipped because the cluster does not support it. */
 export const notTried = 'not-tried';
 
+export function notTriedIn(history: readonly Operation[]): readonly string[] {
+  const limits = history.findLast(({ process, f, type }) => process === 'nemesis' && f === notTried && type === 'info');
+  return isTexts(limits?.value) ? limits.value : [];
+}
+
 /**
  * Describes the gaps in a run's fault coverage: fault kinds that never took effect, leaders and nodes that were never hit by an effective fault of a
  * given kind, and links that no fault could cut. `nemeses` lists the requested fault kinds.
@@ -83,13 +88,7 @@ export function neverHit(
     nodes.length > 1 && wasLeaderAsked && !isLeaderKnown
       ? ['no node said that it leads, so nobody knows whether a leader was hit']
       : [];
-  const limits = history.findLast(({ process, f, type }) => process === 'nemesis' && f === notTried && type === 'info');
-  return [
-    ...sentences,
-    ...doubt,
-    ...(nemeses.length === 0 ? [] : uncuttableLinks(history)),
-    ...(isTexts(limits?.value) ? limits.value : []),
-  ];
+  return [...sentences, ...doubt, ...(nemeses.length === 0 ? [] : uncuttableLinks(history))];
 }
 
 interface Leadership {

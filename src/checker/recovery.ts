@@ -11,6 +11,8 @@ export interface RecoveryValue {
   readonly answeredAfterMs: Readonly<Record<string, number | null>>;
   /** The nodes that did not respond, keyed by name. Absent if all nodes responded. */
   readonly silent?: Readonly<Record<string, SilentNode>>;
+  /** The nodes that kept crashing under their supervisor, even after the timeout. Absent if there are none. */
+  readonly crashLooping?: readonly string[];
   /** The nodes that responded, but declined every operation until the timeout, for example with "sold out". Absent if there are none. */
   readonly declining?: readonly string[];
   /** The state that each node reported when the wait ended, or null for a node that did not respond. Absent if all nodes recovered. */
@@ -34,6 +36,8 @@ export interface SilentNode {
   readonly error: string;
   /** The last lines that the node printed. */
   readonly output: string;
+  /** Present if the node has exited and is not restarted, so that the run did not wait for it until the timeout. */
+  readonly exited?: true;
 }
 
 /**
@@ -52,11 +56,17 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
     membersAfterMs,
     silent: known = {},
     declining = [],
+    crashLooping = [],
     states = {},
   } = operation.value as RecoveryValue;
   const silent = Object.keys(answeredAfterMs).filter((node) => answeredAfterMs[node] === null);
   const times = Object.values(answeredAfterMs).filter((afterMs) => afterMs !== null);
   const stats = { answeredAfterMs, ...(membersAfterMs === undefined ? {} : { membersAfterMs }) };
+  if (crashLooping.length > 0) {
+    const sentence = `${enumeration(crashLooping)} still crashed again and again ${timeoutMs / 1000} s after all faults were undone.`;
+    const anomaly = { kind: 'no-recovery', sentence, operations: [operation.index], nodes: crashLooping };
+    return { valid: false, reason: sentence, anomalies: [anomaly], stats };
+  }
   if (silent.length === 0 && membersAfterMs !== null) {
     // Declining may be correct, or the system may be stuck. The history cannot tell which.
     if (declining.length > 0) {
@@ -74,7 +84,10 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
   // all faults were healed.
   const isHealed = faultsOf(history).every(({ endTime }) => endTime !== undefined);
   const since = isHealed ? 'all faults were undone' : 'the last attempt to undo the faults';
-  const failure = `${failureOf(silent, membersAfterMs !== null)} within ${timeoutMs / 1000} s after ${since}`;
+  const haveExited = membersAfterMs !== null && silent.every((node) => known[node]?.exited === true);
+  const failure = haveExited
+    ? `${enumeration(silent)} exited and did not complete an operation after ${since}`
+    : `${failureOf(silent, membersAfterMs !== null)} within ${timeoutMs / 1000} s after ${since}`;
   const refusal = sharedError(Object.values(known));
   const reasons = [lagInWords(silent, states), membersAfterMs === null ? changeInWords(states) : null, refusal];
   const reason = reasons.find((each) => each !== null);

@@ -70,7 +70,7 @@ export interface Results {
   readonly checkers: Readonly<Record<string, CheckerResult>>;
   readonly anomalies: readonly Anomaly[];
   readonly faults: readonly FaultRecord[];
-  /** Sentences describing the nodes and links that the run's faults never affected. Absent for histories from other sources. */
+  /** The run's warnings: restarts after crashes, what no fault affected, and what the backend could not try. Absent for histories from other sources. */
   readonly neverHit?: readonly string[];
   readonly stats: Readonly<Record<string, unknown>>;
 }

@@ -141,7 +141,7 @@ function printVerdict(terminal: Terminal, { folder, results, test, historySha256
   for (const fault of results.faults.filter((record) => !record.effective)) {
     terminal.print(`  ${fault.nemesis} ${fault.description}: ${effectInWords(fault)}`);
   }
-  for (const sentence of results.neverHit ?? []) terminal.print(`  not tried: ${sentence}`);
+  for (const sentence of results.neverHit ?? []) terminal.print(`  warning: ${sentence}`);
   if (test.options.plan !== undefined) terminal.print(`  plan: ${planInWords(test.options.plan)}`);
   terminal.print(`  report: ${relative(process.cwd(), join(folder, runFiles.report))}`);
   if (test.options.backend === 'sim') terminal.print(`  history: sha256 ${historySha256}`);

@@ -1,12 +1,12 @@
 import { recordOf } from '../base/value-checks.ts';
 import { type AskedLoad, withEnough } from '../checker/amount.ts';
-import { checkCrashes } from '../checker/crashes.ts';
+import { checkCrashes, restartWarnings } from '../checker/crashes.ts';
 import { checkDriverErrors } from '../checker/driver-errors.ts';
 import { faultsOf } from '../checker/faults.ts';
 import { judge } from '../checker/judge.ts';
 import { judgeLogs, type NodeLogsValue } from '../checker/log-patterns.ts';
 import { MachineLoad } from '../checker/machine.ts';
-import { neverHit } from '../checker/never-hit.ts';
+import { neverHit, notTriedIn } from '../checker/never-hit.ts';
 import { checkProgress } from '../checker/progress.ts';
 import { checkedTraces, checkProtocol } from '../checker/protocol.ts';
 import { checkRecovery } from '../checker/recovery.ts';
@@ -63,7 +63,11 @@ export function judgeRun(options: RunOptions, history: readonly Operation[], lim
   const idle = [...new Set(results.faults.map(({ nemesis }) => nemesis))].filter((kind) => !hasEffect(kind));
   const warning =
     results.valid === true && idle.length > 0 ? ` But no fault of the kind ${idle.join(' or ')} took effect.` : '';
-  return { ...results, summary: `${results.summary}${warning}`, neverHit: missed };
+  return {
+    ...results,
+    summary: `${results.summary}${warning}`,
+    neverHit: [...restartWarnings(history), ...missed, ...notTriedIn(history)],
+  };
 }
 
 /** A stopped run has not done what was asked, so it is never valid. */

@@ -1,5 +1,5 @@
 import { present } from '../base/assert.ts';
-import { type Deadline, pollUntil } from '../base/clock.ts';
+import { type Deadline, sleep } from '../base/clock.ts';
 import { ChaosError, UsageError } from '../base/errors.ts';
 import type { RecoveryValue, SilentNode } from '../checker/recovery.ts';
 import { type Cluster, servingNodes } from '../cluster/cluster.ts';
@@ -8,6 +8,7 @@ import { nodeStatus } from '../cluster/status.ts';
 import type { Completion } from '../system/tested-node.ts';
 import type { Perform, WorkloadRun } from '../workload/workload.ts';
 import type { RecordOperation } from './clients.ts';
+import type { CrashState, CrashWatch } from './crash-watch.ts';
 
 const probePauseMs = 100;
 
@@ -18,11 +19,12 @@ export interface RecoveryRequest {
   readonly deadline: Deadline;
   /** Whether the system supports membership changes. If so, recovery makes every node a voter again. */
   readonly restoresMembership: boolean;
+  readonly crashes: CrashWatch;
 }
 
 /**
  * Waits for the cluster to recover after all faults have been healed. Makes every node a voter again, and retries an operation on each node until it
- * succeeds or the deadline passes. The result is recorded as a `recovery` operation.
+ * succeeds or the deadline passes. A node that a supervisor has restarted must also stay up. The result is recorded as a `recovery` operation.
  *
  * Resolves to the nodes that responded. Rejects with `network-lost` if recovery failed because the machines could not reach each other.
  */
@@ -31,7 +33,7 @@ export async function awaitRecovery(
   workload: WorkloadRun,
   perform: Perform,
   record: RecordOperation,
-  { timeoutMs, deadline, restoresMembership }: RecoveryRequest,
+  { timeoutMs, deadline, restoresMembership, crashes }: RecoveryRequest,
 ): Promise<readonly string[]> {
   const { clock } = cluster;
   const nodes = servingNodes(cluster);
@@ -43,15 +45,31 @@ export async function awaitRecovery(
   const closedAtFirst = closedLinks(cluster).catch(() => []);
   const silent: { [node: string]: SilentNode } = {};
   const declining: string[] = [];
+  const stateOf = new Map(cluster.nodes.map((node) => [node, crashes.follow(node, deadline)]));
+  const crashState = (node: string) => present(stateOf.get(node), `${node} is a node of this cluster`)();
   const untilAnswers = async (node: string): Promise<number | null> => {
-    const last = await untilSucceeds(cluster, workload, perform, node, deadline);
+    const last = await untilSucceeds(cluster, workload, perform, node, deadline, () => crashState(node));
     if (last.type === 'ok') return sinceStartMs();
     if (last.type === 'fail' && last.error?.code === 'declined') {
       declining.push(node);
       return sinceStartMs();
     }
-    silent[node] = { error: errorInWords(last), output: await cluster.lastWords(node).catch(() => '') };
+    const output = await cluster.lastWords(node).catch(() => '');
+    silent[node] = {
+      error: errorInWords(last),
+      output,
+      ...((await crashState(node)) === 'exited' && { exited: true }),
+    };
     return null;
+  };
+  // Operations go on meanwhile, because they may be what crashes the node.
+  const untilStable = async (node: string): Promise<CrashState> => {
+    for (;;) {
+      const state = await crashState(node);
+      if (state !== 'restarting') return state;
+      if (nodes.includes(node)) await perform(node, workload.probe(node));
+      await sleep(clock, probePauseMs);
+    }
   };
   const untilRestored = async (): Promise<number | null | undefined> => {
     if (!restoresMembership) return undefined;
@@ -62,19 +80,23 @@ export async function awaitRecovery(
   };
   const [membersAfterMs, ...answered] = await Promise.all([untilRestored(), ...nodes.map(untilAnswers)]);
   const answeredAfterMs = Object.fromEntries(nodes.map((node, place) => [node, answered[place] ?? null]));
-  const recovered = membersAfterMs !== null && answered.every((afterMs) => afterMs !== null);
+  const endStates = await Promise.all(cluster.nodes.map(untilStable));
+  const crashLooping = cluster.nodes.filter((_, index) => endStates[index] === 'crash-loop');
+  const recovered =
+    crashLooping.length === 0 && membersAfterMs !== null && answered.every((afterMs) => afterMs !== null);
   if (!recovered) requireNetwork([...(await closedAtFirst), ...(await closedLinks(cluster))]);
   const value: RecoveryValue = {
     timeoutMs,
     recovered,
     answeredAfterMs,
     ...(Object.keys(silent).length === 0 ? {} : { silent }),
+    ...(crashLooping.length === 0 ? {} : { crashLooping }),
     ...(declining.length === 0 ? {} : { declining }),
     ...(recovered || cluster.system.status === undefined ? {} : { states: await statesOf(cluster) }),
     ...(membersAfterMs === undefined ? {} : { membersAfterMs }),
   };
   record({ type: 'info', process: 'nemesis', f: 'recovery', value });
-  return nodes.filter((node) => answeredAfterMs[node] !== null);
+  return nodes.filter((node) => answeredAfterMs[node] !== null && !crashLooping.includes(node));
 }
 
 async function statesOf(cluster: Cluster): Promise<NonNullable<RecoveryValue['states']>> {
@@ -115,20 +137,25 @@ function requireNetwork(closed: readonly string[]): void {
   });
 }
 
-/** Retries an operation on a node until it succeeds or the deadline passes. Resolves to the last completion. */
+/**
+ * Retries an operation on a node until it succeeds, the deadline passes or the node is gone for good. The deadline does not end the wait while a
+ * supervisor is restarting the node, because the back-off is the harness's own. Resolves to the last completion.
+ */
 async function untilSucceeds(
   { clock }: Cluster,
   workload: WorkloadRun,
   perform: Perform,
   node: string,
   deadline: Deadline,
+  crashState: () => Promise<CrashState>,
 ): Promise<Completion> {
-  const completions: Completion[] = [];
-  const succeeded = await pollUntil(clock, probePauseMs, deadline, async () => {
-    completions[0] = await perform(node, workload.probe(node));
-    return completions[0].type === 'ok' ? completions[0] : null;
-  });
-  return succeeded ?? present(completions[0], 'at least one operation was performed');
+  for (;;) {
+    const completion = await perform(node, workload.probe(node));
+    if (completion.type === 'ok') return completion;
+    const state = await crashState();
+    if (state === 'stable' ? deadline.isOver() : state !== 'restarting') return completion;
+    await sleep(clock, probePauseMs);
+  }
 }
 
 function errorInWords({ error }: Completion): string {
@@ -144,9 +171,12 @@ export async function requireWorkingClients(
   workload: WorkloadRun,
   perform: Perform,
   deadline: Deadline,
+  crashes: CrashWatch,
 ): Promise<void> {
   const nodes = servingNodes(cluster);
-  const last = await Promise.all(nodes.map((node) => untilSucceeds(cluster, workload, perform, node, deadline)));
+  const last = await Promise.all(
+    nodes.map((node) => untilSucceeds(cluster, workload, perform, node, deadline, crashes.follow(node, deadline))),
+  );
   const place = last.findIndex(({ type }) => type !== 'ok');
   if (place < 0) return;
   const reason = errorInWords(present(last[place], 'each node was asked'));

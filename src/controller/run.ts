@@ -19,6 +19,7 @@ import { typedClient } from '../workload/typed-client.ts';
 import type { Workload, WorkloadRun } from '../workload/workload.ts';
 import { openerOf, workloadOf } from '../workload/workloads.ts';
 import { Clients, type OperationAsked, type RecordOperation } from './clients.ts';
+import { CrashWatch } from './crash-watch.ts';
 import { failoverTrial } from './failover-trial.ts';
 import { type ClockReadings, hasNoLeader, noLeader, synchronize } from './first-contact.ts';
 import { stopped } from './harness-failure.ts';
@@ -128,6 +129,7 @@ export async function executeRun(given: RunContext): Promise<void> {
       else early.push(operation);
     }
   };
+  const crashes = new CrashWatch(cluster);
   cluster.onCrash((crash) => observed('node-crash', { node: crash.node }, crash));
   cluster.onBrokenRule?.((broken) => observed('broken-rule', { rule: broken.rule }, broken));
 
@@ -164,13 +166,15 @@ export async function executeRun(given: RunContext): Promise<void> {
       const limit = machine.deadline(options.recoveryTimeoutMs);
       const deadline = { isOver: () => hasFailed || interrupt.requested || limit.isOver() };
       record({ type: 'invoke', process: 'nemesis', f: firstOperations });
-      await requireWorkingClients(cluster, load, clients.perform.bind(clients), deadline).catch((error: unknown) => {
-        if (!interrupt.requested) throw error;
-      });
+      await requireWorkingClients(cluster, load, clients.perform.bind(clients), deadline, crashes).catch(
+        (error: unknown) => {
+          if (!interrupt.requested) throw error;
+        },
+      );
       record({ type: 'info', process: 'nemesis', f: firstOperations });
     }
     await loadAndHurt(context, clients, random, synchronized.originNs, failed);
-    if (options.script?.ending.kind !== 'cut-off') await recoverAndRead(context, clients, load, machine);
+    if (options.script?.ending.kind !== 'cut-off') await recoverAndRead(context, clients, load, machine, crashes);
     await Promise.race([failed, null]);
     const failing = options.foreign === null ? null : failingOutput(cluster, damagedNodes);
     if (failing !== null) observed('node-logs', null, failing);
@@ -257,6 +261,7 @@ async function recoverAndRead(
   clients: Clients,
   workload: WorkloadRun,
   machine: MachineWatch,
+  crashes: CrashWatch,
 ): Promise<void> {
   // Stop generating load, but do not wait for pending operations yet. Recovery is tested with new operations, so pending ones that succeed do not
   // count as recovery.
@@ -272,6 +277,7 @@ async function recoverAndRead(
       timeoutMs,
       deadline: machine.deadline(timeoutMs),
       restoresMembership: cluster.system.administration?.changeMembers !== undefined,
+      crashes,
     });
   }
   // Record which network connections each node has opened. This is a good time, because every node has just served a client and so has opened all

@@ -10,7 +10,7 @@ import { type Band, surroundings, type Timeline } from './timeline.ts';
 
 /**
  * Renders the report's Faults section: a map of the nodes and their connections, and a table of the faults with evidence that each took effect. It
- * ends with a list of what the run never tried, such as kinds of target that no fault hit.
+ * ends with the run's warnings, such as restarts after crashes, and kinds of target that no fault hit.
  */
 export function faultsSection(run: RunData, timeline: Timeline): Html {
   const { neverHit = [] } = run.results;
@@ -21,7 +21,7 @@ export function faultsSection(run: RunData, timeline: Timeline): Html {
   return html`<section id="faults" aria-labelledby="faults-title"><h2 id="faults-title">Faults</h2>
 ${systemMap(run, timeline)}
 ${rows.length === 0 ? html`<p class="note">No fault was recorded in this run.</p>` : table}
-${neverHit.length > 0 && html`<p>Not tried in this run:</p><ul>${neverHit.map((sentence) => html`<li>${sentence}</li>`)}</ul>`}</section>`;
+${neverHit.length > 0 && html`<p>Warnings:</p><ul>${neverHit.map((sentence) => html`<li>${sentence}</li>`)}</ul>`}</section>`;
 }
 
 function faultRow(band: Band, endNs: number): Html {

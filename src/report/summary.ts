@@ -32,7 +32,7 @@ export function renderSummary(run: RunData): string {
     ...anomalies(run),
     ...unclear(run),
     ...faults(results.faults),
-    ...notTried(results.neverHit),
+    ...warnings(results.neverHit),
     `### Run it again\n\n${fenced(test.command)}`,
   ];
   return `${parts.join('\n\n')}\n`;
@@ -74,7 +74,7 @@ function faults(records: readonly FaultRecord[]): string[] {
   ];
 }
 
-function notTried(sentences: readonly string[] = []): string[] {
+function warnings(sentences: readonly string[] = []): string[] {
   if (sentences.length === 0) return [];
-  return [`Not tried in this run:\n\n${sentences.map((sentence) => `- ${escapeMarkdown(sentence)}`).join('\n')}`];
+  return [`Warnings:\n\n${sentences.map((sentence) => `- ${escapeMarkdown(sentence)}`).join('\n')}`];
 }

@@ -54,8 +54,8 @@ export interface SystemDefinition<Options extends string = string> {
   readonly dependencies?: readonly string[] | Readonly<Record<string, Dependency>>;
 
   /**
-   * Makes the harness restart nodes, for systems that exit on errors and rely on a supervisor. A node that exits with an error is restarted after one
-   * second, up to five times in a row. The run is invalid only if the node ultimately fails to stay up. By default, no node may exit on its own.
+   * Makes the harness restart nodes, for systems that exit on errors and rely on a supervisor. A node that exits with an error is restarted after 1 s, 2 s
+   * and then every 4 s, and the verdict warns about it. The run is invalid if it keeps crashing after the faults are healed. By default, no node may exit on its own.
    */
   readonly restart?: 'on-failure';
 
@@ -310,7 +310,7 @@ export interface SimulatedMachine {
    */
   readonly reached: ((state: string) => void) | null;
   /**
-   * Adds a sentence to the report's "Not tried in this run" list. Call it when a limitation of the simulation kept the run from testing something,
+   * Adds a sentence to the run's warnings. Call it when a limitation of the simulation kept the run from testing something,
    * such as overlapping transactions.
    */
   readonly notTried: (what: string) => void;

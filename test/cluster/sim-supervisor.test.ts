@@ -6,43 +6,57 @@ import { preparedSystem } from '../../src/controller/user-module.ts';
 import type { SystemDefinition } from '../../src/system/definition.ts';
 import { withProgramFiles } from '../support/hosted-world.ts';
 
-/** Simulates a supervised program that runs `code` at each start, which is counted in `start`. Resolves to the verdict of the checker of crashes. */
-function crashesOf(code: string) {
+/** Simulates a supervised program that runs `code` at each start, which is counted in `start`. Resolves to the run. */
+function supervised(code: string, onRequest = '') {
   const main = `
     const fs = require('fs');
     fs.appendFileSync('/data/starts', '.');
     const start = fs.statSync('/data/starts').size;
     ${code}
-    require('http').createServer((request, response) => response.end('[]')).listen(80);`;
+    require('http').createServer((request, response) => { response.end(JSON.stringify(crypto.randomUUID())); ${onRequest} }).listen(80);`;
   return withProgramFiles({ 'package.json': '{}', 'main.js': main }, async (folder) => {
     const definition: SystemDefinition = {
       ...{ name: 'frail', program: join(folder, 'main.js'), port: 80, nodes: 1, restart: 'on-failure' },
-      clients: { requests: (node) => ({ request: () => node.get('/'), effects: () => node.get<string[]>('/') }) },
+      clients: { 'unique-ids': (node) => ({ generate: () => node.get('/') }) },
     };
     const system = await preparedSystem(definition, definition.name, null);
     const options = completeOptions({ backend: 'sim', system, nemeses: [], timeLimitMs: 9000, rate: 1 }, 1);
-    return (await simulateRun(options, { system: system.definition })).results.checkers['crashes'];
+    return simulateRun(options, { system: system.definition });
   });
 }
 
 it.each([
-  ['while it starts', 'if (start < 3) process.exit(1);', '2 times'],
-  ['later', "if (start === 1) setTimeout(() => { throw new Error('a bug'); }, 2000);", '1 time'],
-])('a supervisor restarts a simulated program that fails %s', async (_when, code, times) => {
-  const reason = `${times} a node ended by itself and was started again (n1)`;
-  expect(await crashesOf(code)).toMatchObject({ valid: true, reason });
+  ['while it starts', 'if (start < 3) process.exit(1);', /^2 crashes of n1, each followed by a restart/],
+  ['later', "if (start === 1) setTimeout(() => Promise.reject(new Error('a bug')), 2000);", /^1 crash of n1.*a bug/],
+  ['for a while', 'if (start < 9) setTimeout(() => process.exit(1), 100);', /^8 crashes of n1/],
+])('a supervisor restarts a simulated program that fails %s, and the verdict warns', async (_when, code, warning) => {
+  const { results } = await supervised(code);
+  expect(results.anomalies).toEqual([]);
+  expect(results.neverHit).toEqual([expect.stringMatching(warning)]);
 });
 
 it.each([
-  ['keeps failing', 'if (start < 7) setTimeout(() => process.exit(1), 100);', /started again 5 times\.$/],
-  ['exits with status 0', 'if (start === 1) setTimeout(() => process.exit(0), 100);', /nothing\.$/],
-])('a supervisor gives up a simulated program that %s', async (_what, code, sentence) => {
-  expect(await crashesOf(code)).toMatchObject({
+  ['soon after each start', 'setTimeout(() => process.exit(1), 100);', ''],
+  ['long after each start', 'setTimeout(() => process.exit(1), 8000);', ''],
+  ['at every third request', 'let count = 0;', 'if (++count === 3) process.exit(1);'],
+  ['before it listens', 'if (start > 1) process.exit(1); setTimeout(() => process.exit(1), 2000);', ''],
+])('finds a crash loop that never ends: %s', async (_when, code, onRequest) => {
+  const { results } = await supervised(code, onRequest);
+  expect(results.checkers['recovery']).toMatchObject({
     valid: false,
-    anomalies: [{ sentence: expect.stringMatching(sentence) }],
+    reason: expect.stringContaining('n1 still crashed again and again'),
   });
 });
 
+it('does not wait for a node that has exited and is not restarted', async () => {
+  const { results, operations } = await supervised(
+    'if (start > 1) process.exit(0); setTimeout(() => process.exit(0), 2000);',
+  );
+  expect(results.anomalies.map(({ kind }) => kind)).toContain('node-crash');
+  expect(results.checkers['recovery']?.reason).toContain('n1 exited');
+  expect(operations.at(-1)?.time).toBeLessThan(12e9);
+});
+
 it('a simulated program that never gets up fails the start of the cluster, in spite of its supervisor', async () => {
-  await expect(crashesOf('process.exit(1);')).rejects.toMatchObject({ code: 'node-not-up' });
+  await expect(supervised('process.exit(1);')).rejects.toMatchObject({ code: 'node-not-up' });
 });

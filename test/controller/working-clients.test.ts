@@ -3,6 +3,7 @@ import { virtualClock } from '../../src/base/memory/clock.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import { checkRecovery } from '../../src/checker/recovery.ts';
 import type { Cluster } from '../../src/cluster/cluster.ts';
+import { CrashWatch } from '../../src/controller/crash-watch.ts';
 import { awaitRecovery, requireWorkingClients } from '../../src/controller/recovery.ts';
 import { RunTally } from '../../src/controller/run-tally.ts';
 import type { Operation } from '../../src/history/operation.ts';
@@ -11,6 +12,9 @@ import { finishWorkload } from '../../src/workload/final-reads.ts';
 import { queue } from '../../src/workload/queue.ts';
 import type { WorkloadRun } from '../../src/workload/workload.ts';
 
+/** None of these nodes crashes. */
+const crashes = new CrashWatch({ onCrash: () => undefined } as unknown as Cluster);
+
 /** Checks the clients of two healthy nodes. The second node returns these answers, one per attempt. */
 async function ofTwo(answer: (attempt: number) => Completion): Promise<void> {
   const clock = virtualClock();
@@ -18,7 +22,7 @@ async function ofTwo(answer: (attempt: number) => Completion): Promise<void> {
   const workload = { probe: () => ({ f: 'write', key: 'k1', value: 1 }) } as unknown as WorkloadRun;
   let attempts = 0;
   const perform = async (node: string): Promise<Completion> => (node === 'n1' ? { type: 'ok' } : answer(++attempts));
-  await clock.drive(requireWorkingClients(cluster, workload, perform, { isOver: () => clock.nowNs() > 5e9 }));
+  await clock.drive(requireWorkingClients(cluster, workload, perform, { isOver: () => clock.nowNs() > 5e9 }, crashes));
 }
 
 it('waits until each node has completed an operation', async () => {
@@ -61,6 +65,7 @@ it.each([
     timeoutMs: 1000,
     deadline: { isOver: () => clock.nowNs() > 1e9 },
     restoresMembership: false,
+    crashes,
   });
   await expect(clock.drive(recovery)).rejects.toMatchObject({
     code: 'network-lost',
@@ -81,7 +86,7 @@ it('leaves out nodes that did not recover from the final reads', async () => {
   };
   const run = queue.start({ keyPrefix: '', nodes: cluster.nodes, clock, random: seededRandom(1), options: {} });
   const isOver = (): boolean => clock.nowNs() > 1e9;
-  const request = { timeoutMs: 1000, deadline: { isOver }, restoresMembership: false };
+  const request = { timeoutMs: 1000, deadline: { isOver }, restoresMembership: false, crashes };
   const nodes = await clock.drive(awaitRecovery(cluster, run, perform, () => undefined, request));
   asked.length = 0;
   await clock.drive(finishWorkload(run, { nodes, clock }, perform, { isOver: () => false }));
@@ -103,7 +108,12 @@ it.each([
   const workload = { probe: () => ({ f: 'write', key: 'k1', value: 1 }) } as unknown as WorkloadRun;
   const perform = async (): Promise<Completion> => ({ type: 'fail', error: { code, message: 'the seat is taken' } });
   const history: Operation[] = [];
-  const request = { timeoutMs: 1000, deadline: { isOver: () => clock.nowNs() > 1e9 }, restoresMembership: false };
+  const request = {
+    timeoutMs: 1000,
+    deadline: { isOver: () => clock.nowNs() > 1e9 },
+    restoresMembership: false,
+    crashes,
+  };
   await clock.drive(
     awaitRecovery(cluster, workload, perform, (each) => history.push({ ...each, index: history.length }), request),
   );

@@ -55,7 +55,7 @@ async function check(path: string, given: CheckArguments): Promise<number> {
     for (const [name, { valid, reason }] of Object.entries(results.checkers)) {
       terminal.print(`  ${name}: ${valid} (${reason})`);
     }
-    for (const sentence of results.neverHit ?? []) terminal.print(`  not tried: ${sentence}`);
+    for (const sentence of results.neverHit ?? []) terminal.print(`  warning: ${sentence}`);
   }
   return status;
 }

@@ -242,7 +242,7 @@ class CrashReports {
     if (this.#stopped) return;
     const classified = this.#report(exit);
     const handled = classified
-      .then((isRestarted) => (isRestarted ? this.#revive(exit.node) : undefined))
+      .then((restart) => (restart === null ? undefined : this.#revive(exit.node, restart)))
       .finally(() => this.#underWay.delete(handled));
     this.#underWay.add(handled);
     await Promise.allSettled([classified]);
@@ -254,19 +254,19 @@ class CrashReports {
     await Promise.allSettled(this.#underWay);
   }
 
-  /** Reports the exit if it is a crash. Resolves to whether the node must be restarted. */
-  async #report({ node, exitCode, isAskedToEnd, kill, signalled }: NodeExit): Promise<boolean> {
-    if (isAskedToEnd) return false;
+  /** Reports the exit if it is a crash. Resolves to the number of the consecutive restart that is due, or to null if none is. */
+  async #report({ node, exitCode, isAskedToEnd, kill, signalled }: NodeExit): Promise<number | null> {
+    if (isAskedToEnd) return null;
     // Exit code 137 after the harness sent SIGKILL is not a crash. With any other exit code, the process exited on its own before the signal arrived,
     // so it may have crashed.
-    if (exitCode === killedExitCode && (await kill?.catch(() => true))) return false;
+    if (exitCode === killedExitCode && (await kill?.catch(() => true))) return null;
     const agentLives = await this.#witness.agentAnswers(node).then(
       () => true,
       () => false,
     );
-    if (!agentLives) return false;
+    if (!agentLives) return null;
     const isExplained = await this.#witness.diskExplains(node).catch(() => null);
-    if (isExplained !== null) return isExplained === 'mended';
+    if (isExplained !== null) return isExplained === 'mended' ? 1 : null;
     const output = await this.#witness.lastWords(node).catch(() => '');
     const cause = await this.#causeOf(node, exitCode, signalled);
     const mayRestart = this.#witness.isSupervised && exitCode !== 0 && outsideCulprit(cause) === null;
@@ -274,11 +274,11 @@ class CrashReports {
     const crash = { node, cause, exitCode, output, ...(restart === null ? {} : { restart }) };
     for (const listener of this.#listeners) listener(crash);
     if (restart === null) this.#witness.leave(node);
-    return restart !== null;
+    return restart;
   }
 
-  async #revive(node: string): Promise<void> {
-    await sleep(restartDelayMs);
+  async #revive(node: string, restart: number): Promise<void> {
+    await sleep(restartDelayMs(restart));
     if (this.#stopped) return;
     // Ignore a failed restart. The recovery phase at the end of the run will notice that the node is missing.
     await this.#witness.revive(node).catch(() => undefined);

@@ -259,8 +259,7 @@ export class SimNode {
     const { supervisorClock: clock } = this.#program;
     if (clock === undefined || exitCode === 0) return null;
     const restart = this.#supervisor.nextRestart(this.name, clock.nowNs() / 1e6);
-    if (restart === null) return null;
-    const revival: Promise<void> = sleep(clock, restartDelayMs).then(() =>
+    const revival: Promise<void> = sleep(clock, restartDelayMs(restart)).then(() =>
       // Meanwhile the node may have been started or discarded, or have lost its power.
       this.#revival === revival && this.death !== 'power off' ? this.start() : undefined,
     );
