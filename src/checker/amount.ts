@@ -1,3 +1,5 @@
+import type { Overview } from './overview.ts';
+import { fewestInVain } from './progress.ts';
 import type { CheckerResult } from './verdict.ts';
 
 /** The load requested for a run, and whether the machine was too busy to sustain it. */
@@ -27,6 +29,18 @@ export function withEnough(progress: CheckerResult, { seconds, rate, isMachineTo
   const wanted = Math.min(enough, enoughPerSecond * seconds, (rate * seconds) / 2);
   const needed = Math.max(leastShare * attempted, isMachineTooBusy ? wanted : Math.min(wanted, attempted / 2));
   if (progress.valid !== true || answered >= needed) return progress;
-  const reason = `only ${answered} of ${attempted} operations succeeded in ${Math.round(seconds)} s, too few to judge the system by`;
+  const duration = seconds < 0.5 ? '' : ` in ${Math.round(seconds)} s`;
+  const reason = `only ${answered} of ${attempted} operations succeeded${duration}, too few to judge the system by`;
   return { ...progress, valid: 'unknown', reason };
+}
+
+/** Applies a run's limits to the result of the guards for a history from any source: enough successes, and some of each frequent operation. */
+export function withEnoughInHistory(guards: CheckerResult, overview: Overview): CheckerResult {
+  const { attempted, succeeded, declined, byFunction, startTime = 0, endTime } = overview;
+  const answered = [...declined.values()].reduce((sum, count) => sum + count, succeeded);
+  const load = { seconds: ((endTime ?? 0) - startTime) / 1e9, rate: Number.MAX_VALUE, isMachineTooBusy: false };
+  const { valid, reason } = withEnough({ ...guards, stats: { attempted, answered } }, load);
+  const inVain = [...byFunction].find(([f, n]) => n.ok === 0 && !declined.has(f) && n.fail + n.info >= fewestInVain);
+  if (valid !== true || inVain === undefined) return { ...guards, valid, reason };
+  return { ...guards, valid: 'unknown', reason: `not one ${inVain[0]} succeeded` };
 }

@@ -1,4 +1,5 @@
 import type { Operation } from '../history/operation.ts';
+import { withEnoughInHistory } from './amount.ts';
 import { type Checker, guarded } from './compose.ts';
 import { cutInTheMiddle } from './linearizability/values.ts';
 import type { MachineLoad } from './machine.ts';
@@ -74,7 +75,9 @@ function together(
   machine?: MachineLoad,
 ): Results {
   const faults = overview.faults();
-  const guards = guarded(() => judgeGuards(overview, faults));
+  const basic = guarded(() => judgeGuards(overview, faults));
+  // A run's `progress` checker applies these limits itself, because it knows the requested load.
+  const guards = 'progress' in checked ? basic : withEnoughInHistory(basic, overview);
   const plain = { ...checked, guards };
   const valid = mergeValidity(Object.values(plain).map((result) => result.valid));
   const results = Object.fromEntries(

@@ -59,6 +59,8 @@ export class Overview {
    * waiting for a lock.
    */
   succeeded = 0;
+  /** How many operations a working system declined, such as failed compare-and-sets, by operation name. */
+  readonly declined = new Map<string, number>();
   /** Whether any operation that involves several nodes completed successfully before the final healing of all faults. */
   hasSucceededInTime = false;
   /** The number of acknowledged elements, messages and writes. Transaction checkers keep their own count. */
@@ -68,7 +70,7 @@ export class Overview {
   /** The operations that had no effect according to their clients, keyed by completion index. */
   readonly refusals = new Map<number, Refusal>();
   readonly #underWay = new Map<Operation['process'], Operation>();
-  readonly #byFunction = new Map<string, Outcomes>();
+  readonly byFunction = new Map<string, Outcomes>();
   readonly #duringFaults = new Map<string, SuccessTally>();
   /** The kinds of all active faults. A kind may appear more than once. */
   readonly #inForce: string[] = [];
@@ -81,9 +83,12 @@ export class Overview {
   /** The index of the operation that marks all faults as healed. Infinity until that operation has been read. */
   #undoneFrom = Number.POSITIVE_INFINITY;
   #endTime: number | null = null;
+  /** The first timestamp in the history, in nanoseconds. */
+  startTime: number | undefined;
 
   take(operation: Operation): void {
     const { process, time, type, f } = operation;
+    this.startTime ??= time;
     if (time !== undefined) this.#endTime = time;
     if (process === 'nemesis') {
       if (f === 'recovery') this.#undoneFrom = Math.min(this.#undoneFrom, operation.index);
@@ -102,6 +107,9 @@ export class Overview {
   }
 
   #refuse({ index, f, node, error }: Operation): void {
+    // Other tools record a held lock or an empty queue as a failure without an error.
+    const isResult = error ? [...findings, 'declined'].includes(error.code) : ['acquire', 'dequeue'].includes(f);
+    if (isResult || f === 'cas') this.declined.set(f, (this.declined.get(f) ?? 0) + 1);
     if (error === undefined || findings.includes(error.code)) return;
     this.refusals.set(index, { name: f === 'txn' ? `T${index}` : `Operation ${index}`, node, error });
   }
@@ -141,20 +149,20 @@ export class Overview {
   /** Returns the history's statistics for `results.json`. An invocation and its completion count as one operation. */
   stats(): Record<string, unknown> {
     let [operations, ok] = [0, 0];
-    for (const outcomes of this.#byFunction.values()) {
+    for (const outcomes of this.byFunction.values()) {
       operations += outcomes.ok + outcomes.fail + outcomes.info;
       ok += outcomes.ok;
     }
     const okRate = operations === 0 ? null : ok / operations;
     const duringFaults = Object.fromEntries(this.#duringFaults);
-    const byFunction = Object.fromEntries(this.#byFunction);
+    const byFunction = Object.fromEntries(this.byFunction);
     return { operations, ok, okRate, byFunction, duringFaults, durationNs: this.#endTime };
   }
 
   /** Explains why the history cannot be checked. Returns null if at least one client operation completed. */
   nothingToJudge(): string | null {
     if (this.#completed > 0) return null;
-    if (this.#byFunction.size > 0) return 'nothing in the history was completed: it holds only invocations';
+    if (this.byFunction.size > 0) return 'nothing in the history was completed: it holds only invocations';
     return this.nemesis.size > 0
       ? 'the history has no operation of a client, only those of the nemesis'
       : 'the history is empty: there is no operation in it';
@@ -185,7 +193,7 @@ export class Overview {
   }
 
   #outcomesOf(f: string): Outcomes {
-    return entryOf(this.#byFunction, f, () => ({ ok: 0, fail: 0, info: 0 }));
+    return entryOf(this.byFunction, f, () => ({ ok: 0, fail: 0, info: 0 }));
   }
 }
 

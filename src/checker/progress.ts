@@ -94,7 +94,7 @@ export function checkProgress(
 }
 
 /** If this many operations of one kind fail and none succeed, the likely cause is a client bug rather than a fault. */
-const fewestInVain = 20;
+export const fewestInVain = 20;
 
 /** Describes a kind of operation that never succeeded during the run. Returns null if there is none. Kinds with only a few attempts are ignored. */
 function kindInVain(attempts: readonly Attempt[]): string | null {
