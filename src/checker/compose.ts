@@ -124,7 +124,10 @@ function together(results: ReadonlyMap<Key, CheckerResult>, idle: ReadonlySet<Ke
   const rest = passedOver === 0 ? '' : `; nothing was acknowledged on ${counted(passedOver, 'key')} more`;
   const having = (validity: Validity) => all.filter(([, result]) => result.valid === validity);
   const valid = mergeValidity((passedOver === 0 ? all : telling).map(([, result]) => result.valid));
-  const [first] = having(valid);
+  const statOf = ([, { stats }]: [Key, CheckerResult], name: string): number => Number(stats?.[name] ?? 0);
+  // The summary quotes one key: the one that converged last, because its time is that of the whole history.
+  const [first] = having(valid).sort((a, b) => statOf(b, 'convergedAfterNs') - statOf(a, 'convergedAfterNs'));
+  const missing = all.reduce((sum, entry) => sum + statOf(entry, 'missing'), 0);
   const findings = new Findings();
   for (const [key, result] of all) {
     findings.addAll({ ...result, anomalies: result.anomalies.map((anomaly) => onKey(key, anomaly)) });
@@ -136,6 +139,7 @@ function together(results: ReadonlyMap<Key, CheckerResult>, idle: ReadonlySet<Ke
     ...findings.result(),
     stats: {
       keys: all.length,
+      ...(missing === 0 ? {} : { missing }),
       invalid: having(false).length,
       unknown: having('unknown').length,
       parts: Object.fromEntries(parts.map(([key, result]) => [key, summaryOf(result)])),

@@ -119,7 +119,8 @@ function refusalInWords({ operations }: Anomaly, { refusals }: Overview): string
   const by = node === undefined ? '' : ` by ${node}`;
   const code = error.code === error.message ? '' : ` (${error.code})`;
   const quoted = `"${cutInTheMiddle(error.message, longestError)}"${code}`;
-  return `${name} was refused${by} with ${quoted}, or the client is wrong to call that a refusal.`;
+  const retry = /ECONNREFUSED/.test(quoted) ? ' If it retries, an earlier attempt may have taken effect.' : '';
+  return `${name} was refused${by} with ${quoted}, or the client is wrong to call that a refusal.${retry}`;
 }
 
 /** Returns the reasons for a valid verdict, one sentence per checker. Client-facing guarantees are listed before protocol rules. */

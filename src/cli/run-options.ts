@@ -63,6 +63,10 @@ export function addRunOptions(command: Command): Command {
       '--quiet-time <duration>',
       'how long the recovered cluster is left alone before the final reads (default: 0)',
     )
+    .option(
+      '--convergence-timeout <duration>',
+      'how long incomplete final reads are repeated while the system does not catch up (default: 120; 30 if it is linearizable)',
+    )
     .option('--election-timeout <range>', "range of the nodes' election time-outs (default: 300ms..600ms)")
     .option('--heartbeat <duration>', "interval of a leader's heartbeats (default: 75ms)")
     .option(
@@ -135,6 +139,7 @@ const readers = {
   },
   recoveryTimeout: (text) => ({ recoveryTimeoutMs: positiveDurationMs('--recovery-timeout', text) }),
   quietTime: (text) => ({ quietMs: parseDurationMs(text, '--quiet-time') }),
+  convergenceTimeout: (text) => ({ convergenceTimeoutMs: positiveDurationMs('--convergence-timeout', text) }),
   electionTimeout: (text) => {
     const [lowUs, highUs] = parseDurationRangeUs(text, '--election-timeout');
     return { electionTimeoutMs: [Math.round(lowUs / 1e3), Math.round(highUs / 1e3)] };

@@ -22,6 +22,7 @@ import {
   orBackend,
   type SystemDefinition,
 } from '../system/definition.ts';
+import { convergenceOption } from '../workload/final-reads.ts';
 import type { WorkloadOptions } from '../workload/workload.ts';
 import { firstWorkloadOf, requireWorkloadOptions, workloadNamed, workloadsOf } from '../workload/workloads.ts';
 import { checkSystem } from './check-system.ts';
@@ -57,6 +58,8 @@ export interface RunOptions extends NodeOptions {
   readonly recoveryTimeoutMs: number;
   /** How long the recovered system is left alone before the final reads, in milliseconds. Absent if they follow at once. */
   readonly quietMs?: number;
+  /** How long final reads are repeated while the system does not catch up, in milliseconds. Absent for the default of the guarantee. */
+  readonly convergenceTimeoutMs?: number;
   readonly seed: number;
   /** The addresses of the Docker engines to distribute the nodes across. If empty, only the engine at DOCKER_HOST is used. */
   readonly engines: readonly string[];
@@ -184,6 +187,7 @@ export function completeOptions(asked: GivenOptions, seed: number): RunOptions {
     ...(given.patientTimeoutMs === undefined ? {} : { patientTimeoutMs: given.patientTimeoutMs }),
     recoveryTimeoutMs: given.recoveryTimeoutMs ?? defaultRecoveryTimeoutMs(given),
     ...(quietMs === 0 ? {} : { quietMs }),
+    ...convergenceOption(workloadNamed(workload), given.convergenceTimeoutMs),
     seed,
     ...(given.system === undefined
       ? completeNodeOptions({ ...bug?.nodeOptions, ...given })

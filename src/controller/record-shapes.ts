@@ -61,6 +61,7 @@ const runOptions: FieldChecks = {
   plan: isOptional(isText),
   timeLimitMs: isPositive,
   quietMs: isOptional(isPositive),
+  convergenceTimeoutMs: isOptional(isPositive),
   rate: isPositive,
   concurrency: isPositive,
   readers: isCount,

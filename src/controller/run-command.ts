@@ -21,6 +21,8 @@ export function commandOf(options: RunOptions): string {
     `--recovery-timeout ${options.recoveryTimeoutMs / 1000}`,
   ];
   if (options.quietMs !== undefined) words.push(`--quiet-time ${options.quietMs / 1000}`);
+  if (options.convergenceTimeoutMs !== undefined)
+    words.push(`--convergence-timeout ${options.convergenceTimeoutMs / 1000}`);
   words.push(...nodeOptionWords(options));
   if (world !== null) {
     words.push(`--link-latency ${world.linkLatencyUs.join('us..')}us`);

@@ -8,11 +8,12 @@ import type { NodeLogsValue } from '../checker/log-patterns.ts';
 import { connectionsSeen, notTried } from '../checker/never-hit.ts';
 import { type Cluster, type ClusterFacts, servingNodes } from '../cluster/cluster.ts';
 import { crashedAtStart } from '../cluster/startup.ts';
-import type { NewOperation } from '../history/operation.ts';
+import { convergenceWait } from '../checker/invariants/convergence.ts';
+import type { NewOperation, Operation } from '../history/operation.ts';
 import type { FailoverTrial, WriteWatch } from '../nemesis/rounds.ts';
 import { faultsAsked } from '../nemesis/spec.ts';
 import { isProject } from '../system/definition.ts';
-import { type Client, startingPrograms, TestedNode } from '../system/tested-node.ts';
+import { type Client, type LoggedRequest, startingPrograms, TestedNode } from '../system/tested-node.ts';
 import { finishWorkload } from '../workload/final-reads.ts';
 import { guardedRun } from '../workload/guarded-run.ts';
 import { typedClient } from '../workload/typed-client.ts';
@@ -20,6 +21,7 @@ import type { Workload, WorkloadRun } from '../workload/workload.ts';
 import { openerOf, workloadOf } from '../workload/workloads.ts';
 import { Clients, type OperationAsked, type RecordOperation } from './clients.ts';
 import { CrashWatch } from './crash-watch.ts';
+import { awaitConvergence } from './convergence.ts';
 import { failoverTrial } from './failover-trial.ts';
 import { type ClockReadings, hasNoLeader, noLeader, synchronize } from './first-contact.ts';
 import { stopped } from './harness-failure.ts';
@@ -52,6 +54,8 @@ interface TriedContext extends RunContext {
    */
   readonly trial: FailoverTrial | undefined;
   readonly writes: WriteWatch;
+  /** The history so far, without times. It is kept only for a workload that waits for convergence. */
+  readonly history: readonly Operation[];
 }
 
 export type Phase =
@@ -80,15 +84,17 @@ export async function executeRun(given: RunContext): Promise<void> {
   const nodes = servingNodes(cluster);
   const writes = writeWatch(nodes, options.recoveryTimeoutMs);
   const damagedNodes = new Set<string>();
+  const workload = workloadOf(options);
+  const history: Operation[] = [];
   const record: RecordOperation = (operation) => {
     for (const node of damagedBy(operation)) damagedNodes.add(node);
+    if (workload.converges === true) history.push({ ...operation, index: history.length });
     trial?.take(operation);
     writes.take(operation);
     given.record(operation);
   };
-  const context: TriedContext = { ...given, record, trial, writes };
+  const context: TriedContext = { ...given, record, trial, writes, history };
   const { clock } = cluster;
-  const workload = workloadOf(options);
   const workloadRandom = random.fork('workload');
   let hasFailed = false;
   let fail = (_error: ChaosError): void => {};
@@ -215,10 +221,11 @@ function openClient(
 ): Client {
   const { clock, plan, system } = cluster;
   const open = present(openerOf(workload, system), 'a run has a workload that its system takes');
+  const requests: LoggedRequest[] = [];
   // Allow real nodes twice the operation timeout to respond, because the machine may be busy.
-  const tested = new TestedNode(node, cluster, cluster.machine === null ? timeoutMs : 2 * timeoutMs);
+  const tested = new TestedNode(node, cluster, cluster.machine === null ? timeoutMs : 2 * timeoutMs, requests);
   return typedClient(workload, {
-    ...{ clock, node, timeoutMs, lostMs },
+    ...{ clock, node, timeoutMs, lostMs, requests },
     open: () => open(tested, plan),
     isStarting: () => startingPrograms.has(tested),
   });
@@ -257,7 +264,7 @@ async function loadAndHurt(
 }
 
 async function recoverAndRead(
-  { options, cluster, record, enter, interrupt }: RunContext,
+  { options, cluster, record, enter, interrupt, history }: TriedContext,
   clients: Clients,
   workload: WorkloadRun,
   machine: MachineWatch,
@@ -302,8 +309,13 @@ async function recoverAndRead(
   }
   enter('final reads');
   const only = ending.kind === 'reads' ? ending.only : null;
-  const serving = { nodes, clock: cluster.clock };
-  await finishWorkload(withFinalReads(workload, only), serving, perform, machine.deadline(timeoutMs));
+  const [run, { clock }] = [withFinalReads(workload, only), cluster];
+  if (workloadOf(options).converges !== true || nodes.length === 0)
+    return finishWorkload(run, { nodes, clock }, perform, machine.deadline(timeoutMs));
+  record({ type: 'invoke', process: 'nemesis', f: convergenceWait });
+  const ports = { clock, perform, history, interrupt, deadlineAfter: machine.deadline.bind(machine) };
+  const value = await awaitConvergence(options, run, nodes, ports);
+  record({ type: 'info', process: 'nemesis', f: convergenceWait, value });
 }
 
 /** Restricts the workload's final reads to the indexes listed in `only`. If `only` is null, all final reads are kept. */

@@ -11,6 +11,7 @@ import { HistoryWriter } from '../history/writer.ts';
 import type { PlannedFault } from '../nemesis/plan.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import type { OperationAsked } from './clients.ts';
+import { convergenceTimeoutMsOf, maxConvergenceTimeouts } from './convergence.ts';
 import { judgeRun } from './judge-run.ts';
 import type { RunOptions } from './options.ts';
 import { testedSystem } from './own-system.ts';
@@ -26,7 +27,8 @@ export function createSimulation(
     options.world,
     'the options of a simulation have its world',
   );
-  const patienceMs = 2 * timeLimitMs + 10 * recoveryTimeoutMs + 600_000;
+  const convergenceMs = maxConvergenceTimeouts * convergenceTimeoutMsOf(options);
+  const patienceMs = 2 * timeLimitMs + 10 * recoveryTimeoutMs + convergenceMs + 600_000;
   const disk = { syncLatency: uniform(syncLatencyUs), readLatency: uniform(readLatencyUs) };
   const world = { linkLatency: uniform(linkLatencyUs), ...disk };
   const same = {

@@ -91,7 +91,7 @@ export interface SystemDefinition<Options extends string = string> {
   readonly simulateClients?: (machine: SimulatedMachine, clock: Clock) => Promise<SimulatedClients>;
   readonly observer?: SystemObserver;
 
-  /** The promised consistency model for each workload, such as `{ append: 'snapshot-isolation' }`. Defaults to the strongest model. */
+  /** The promised consistency model for each workload, such as `{ append: 'snapshot-isolation' }`. Defaults to the strongest, but for `bank` to `eventual`. */
   readonly promises?: (options: Readonly<Record<Options, string>>) => Readonly<Record<string, string>>;
   /**
    * The nemeses that the system promises to survive. A run has no others unless `--nemesis` is given. A name such as `kill` covers all its faults,

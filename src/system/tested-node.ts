@@ -8,12 +8,14 @@ export class TestedNode {
   readonly name: string;
   readonly #ports: NodeAccess;
   readonly #timeoutMs: number;
+  readonly #requests: LoggedRequest[] | undefined;
 
-  /** `timeoutMs` is the time limit for responses to `get` and `post`. */
-  constructor(name: string, ports: NodeAccess, timeoutMs: number) {
+  /** `timeoutMs` is the time limit for responses to `get` and `post`. Each such request is appended to `requests`. */
+  constructor(name: string, ports: NodeAccess, timeoutMs: number, requests?: LoggedRequest[]) {
     this.name = name;
     this.#ports = ports;
     this.#timeoutMs = timeoutMs;
+    this.#requests = requests;
   }
 
   /** The host name or IP address that clients connect to. Other nodes use `PlannedNode.host` instead. */
@@ -53,17 +55,27 @@ export class TestedNode {
   }
 
   async #request<Body>(request: ApiRequest): Promise<Body> {
+    const logged: LoggedRequest = { outcome: 'unknown' };
+    this.#requests?.push(logged);
     const outcome = await this.promise<Outcome<ApiResponse>>((resolve) =>
       this.#ports.call(this.name, request, this.#timeoutMs, resolve),
     );
     if (!outcome.ok) {
       const { code, message } = outcome.error;
-      throw code === 'connection-refused' ? new Refused(message, code) : outcome.error;
+      if (code !== 'connection-refused') throw outcome.error;
+      logged.outcome = 'not-sent';
+      throw new Refused(message, code);
     }
     const { status, body } = outcome.value;
+    if (status < 500) logged.outcome = status < 300 ? 'succeeded' : 'rejected';
     if (status < 200 || status > 299) throw new ResponseError(`${request.method} ${request.path}`, status, body);
     return body as Body;
   }
+}
+
+/** An HTTP request of a client. Its outcome is `unknown` while it is pending, and after a timeout, a lost connection or a 5xx status. */
+export interface LoggedRequest {
+  outcome: 'unknown' | 'not-sent' | 'succeeded' | 'rejected';
 }
 
 /** The cluster functions that a `TestedNode` uses. */
@@ -90,7 +102,7 @@ export class ResponseError extends Error {
 }
 
 /** An operation that a client is about to invoke. */
-export type Invocation = Pick<Operation, 'f' | 'key' | 'value'>;
+export type Invocation = Pick<Operation, 'f' | 'key' | 'value' | 'final'>;
 
 /** The outcome of an operation. `fail` means that it definitely had no effect. `info` means that it may have taken effect, or may still do so. */
 export type Completion = Pick<Operation, 'value' | 'error'> & { readonly type: 'ok' | 'fail' | 'info' };

@@ -113,7 +113,7 @@ export interface QueueClient extends ClosableClient {
 }
 
 /**
- * Accounts with arbitrary names and balances. If no accounts exist initially, the workload uses `a1` to `a8`, which start at 0 and may go negative.
+ * Accounts with arbitrary names and balances, as the first read shows them. If it shows fewer than two, the workload adds `a1` to `a8`, which start at 0 and may go negative.
  * Throw `new Refused('...', 'declined')` if there are insufficient funds for a transfer.
  */
 export interface BankClient extends ClosableClient {

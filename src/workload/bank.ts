@@ -1,4 +1,3 @@
-import { isRecord } from '../base/value-checks.ts';
 import { checkBank } from '../checker/invariants/bank.ts';
 import type { BankClient } from '../system/typed-clients.ts';
 import { readAt } from './final-reads.ts';
@@ -32,7 +31,7 @@ export const bank: Workload<BankClient> = {
         return from === undefined ? read() : { f: 'transfer', value: { from, to, amount: 1 } };
       },
       completed: ({ f }, { type, value }) => {
-        if (accounts === null && f === 'read' && type === 'ok') accounts = existing(value) ?? madeUp;
+        if (accounts === null && f === 'read' && type === 'ok') accounts = accountsOf(value);
       },
       finalReads: (nodes) => readAt(nodes, read()),
     };
@@ -41,11 +40,14 @@ export const bank: Workload<BankClient> = {
     transfer: async (client, { from, to, amount }: Transfer) => void (await client.transfer(from, to, amount)),
     read: async (client) => resultOf('read', await client.read(), kinds.numbersByName),
   },
+  // The default is the weaker guarantee, because many correct banks acknowledge a transfer before they apply it.
+  promises: ['eventual', 'linearizable'],
+  converges: true,
   checkers: {
-    bank: (history) => {
+    bank: (history, { promise }) => {
       const first = history.find(({ f, type }) => f === 'read' && type === 'ok');
-      const given = existing(first?.value) === null ? { total: 0, accounts: [...madeUp.keys()] } : {};
-      return checkBank(history, { ...given, negativeBalances: true });
+      const accounts = [...accountsOf(first?.value ?? {}).keys()];
+      return checkBank(history, { accounts, negativeBalances: true, linearizable: promise === 'linearizable' });
     },
   },
 };
@@ -55,15 +57,10 @@ type Balances = ReadonlyMap<string, number>;
 /** The accounts that the workload uses if the system has none. They start at zero, so they do not need to be created first. */
 const madeUp: Balances = new Map(['a1', 'a2', 'a3', 'a4', 'a5', 'a6', 'a7', 'a8'].map((name) => [name, 0]));
 
-/**
- * Returns the system's preexisting accounts and their balances, given the result of a read. Returns null if the read shows fewer than two accounts,
- * or only the workload's default accounts `a1` to `a8`.
- */
-function existing(balances: unknown): Balances | null {
-  if (!isRecord(balances)) return null;
-  const names = Object.keys(balances);
-  if (names.length < 2 || names.every((name) => madeUp.has(name))) return null;
-  return new Map(names.map((name) => [name, Number(balances[name])]));
+/** Returns the accounts to use, given the result of the first read, which precedes all transfers. A transfer needs two, so `madeUp` fills in. */
+function accountsOf(firstResult: unknown): Balances {
+  const existing = Object.entries(firstResult as Record<string, number>);
+  return new Map(existing.length < 2 ? [...madeUp, ...existing] : existing);
 }
 
 /**

@@ -12,12 +12,17 @@ export const counter: Workload<CounterClient> = {
   summary: 'adds to counters and reads them; judged by whether each read lies within what may have been added',
   // Each key gets only a few operations, because an addition with an unknown outcome makes all later reads of that key less conclusive.
   options: { keys: 4, operations: 100 },
-  start: (context) => perKey(context, keyOptionsOf(context), oneCounter),
+  start: (context) => perKey(context, { ...keyOptionsOf(context), readsAllNodes: true }, oneCounter),
   operations: {
     add: async (client, amount: number, { key }) => void (await client.add(key, amount)),
     read: async (client, _value, { key }) => resultOf('read', await client.read(key), kinds.number),
   },
-  checkers: { counter: independently(checkCounter) },
+  promises: ['linearizable', 'eventual'],
+  converges: true,
+  checkers: {
+    counter: (history, { promise }) =>
+      independently((part) => checkCounter(part, { eventual: promise === 'eventual' }))(history),
+  },
 };
 
 function oneCounter(): ObjectRun {

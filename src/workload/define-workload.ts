@@ -1,5 +1,5 @@
 import { UsageError } from '../base/errors.ts';
-import { foundText, isRecord } from '../base/value-checks.ts';
+import { foundText, isBoolean, isRecord } from '../base/value-checks.ts';
 import { aFunction, aName, functions, type Shape, text, texts, wrongFields } from '../system/define-system.ts';
 import type { Workload } from './workload.ts';
 
@@ -23,6 +23,7 @@ const fields: Readonly<Record<keyof Workload, Shape>> = {
   start: aFunction,
   operations: functions,
   promises: texts,
+  converges: ['true or false', isBoolean],
   checkers: functions,
 };
 

@@ -1,6 +1,7 @@
 import { type Clock, type Deadline, sleep } from '../base/clock.ts';
+import { UsageError } from '../base/errors.ts';
 import type { Invocation } from '../system/tested-node.ts';
-import type { FinalRead, Perform, WorkloadRun } from './workload.ts';
+import type { FinalRead, Perform, Workload, WorkloadRun } from './workload.ts';
 
 const pauseMs = 100;
 
@@ -13,16 +14,30 @@ export async function finishWorkload(
 ): Promise<void> {
   if (nodes.length === 0) return;
   await run.settle?.(perform, deadline, nodes);
+  await readAll(run.finalReads?.(nodes) ?? [], clock, perform, deadline);
+}
+
+/** Retries each read until it succeeds or the deadline passes. Resolves to whether all succeeded. */
+export async function readAll(reads: readonly FinalRead[], clock: Clock, perform: Perform, deadline: Deadline) {
   // Failed reads are retried only after all other reads have been attempted.
-  for (let left = run.finalReads?.(nodes) ?? []; left.length > 0; await sleep(clock, pauseMs)) {
+  for (let left = reads; left.length > 0; await sleep(clock, pauseMs)) {
     const failed: FinalRead[] = [];
     for (const read of left) {
-      if (deadline.isOver()) return;
+      if (deadline.isOver()) return false;
       const { type } = await perform(read.node, read.invocation);
       if (type !== 'ok') failed.push(read);
     }
     left = failed;
   }
+  return true;
+}
+
+/** Returns the run option for a convergence timeout. Throws a UsageError if the workload would ignore it. */
+export function convergenceOption({ name, converges }: Workload, convergenceTimeoutMs: number | undefined) {
+  if (convergenceTimeoutMs === undefined) return {};
+  if (converges === true) return { convergenceTimeoutMs };
+  const remedy = 'Leave it out, or choose the workload set, requests, counter, bank or queue.';
+  throw new UsageError('bad-option', `--convergence-timeout does not apply to the workload ${name}`, { remedy });
 }
 
 export function readAt(nodes: readonly string[], invocation: Invocation): readonly FinalRead[] {

@@ -9,6 +9,8 @@ export interface KeyOptions {
   readonly atATime: number;
   /** The number of operations after which a key is replaced with a new one. A key is also replaced when its generator ends. */
   readonly operations: number;
+  /** Whether the final reads of retired keys go to all nodes too, as a check of convergence needs. */
+  readonly readsAllNodes?: boolean;
 }
 
 /** The workload for a single object, such as one register. */
@@ -17,7 +19,7 @@ export type ObjectRun = Omit<WorkloadRun, 'settle'>;
 /** Runs a single-object workload on a rotating set of independent keys. `start` creates the workload for each key. */
 export function perKey(
   context: WorkloadContext,
-  { atATime, operations }: KeyOptions,
+  { atATime, operations, readsAllNodes = false }: KeyOptions,
   start: (key: string) => ObjectRun,
 ): WorkloadRun {
   const objects = new Map<string, ObjectRun>();
@@ -52,7 +54,7 @@ export function perKey(
       const inUse = keys.namesInUse;
       return keys.names.flatMap((key, place) => {
         const two = [place, place + 1].map((at) => present(nodes[at % nodes.length], 'a node'));
-        const asked = inUse.includes(key) ? nodes : two;
+        const asked = readsAllNodes || inUse.includes(key) ? nodes : two;
         const reads = objectOf(key).finalReads?.(asked) ?? [];
         return reads.map(({ node, invocation }) => ({ node, invocation: withKey(invocation, key) }));
       });

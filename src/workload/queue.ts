@@ -15,11 +15,13 @@ export const queue: Workload<QueueClient> = {
   operations: {
     enqueue: async (client, element: number) => void (await client.enqueue(element)),
     dequeue: async (client, { attempt }: Dequeue) =>
-      resultOf('dequeue', (await client.dequeue(attempt)) ?? null, kinds.numberOrNull),
+      resultOf('dequeue', await client.dequeue(attempt), kinds.numberOrNull),
   },
   promises: ['exactly-once', 'at-least-once'],
+  converges: true,
   checkers: {
-    'total-queue': (history, { promise }) => judge(history, { atLeastOnce: promise === 'at-least-once' }),
+    'total-queue': (history, { promise }) =>
+      judge(history, { atLeastOnce: promise === 'at-least-once', eventual: true }),
   },
 };
 

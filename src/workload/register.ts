@@ -20,7 +20,7 @@ export const register: Workload<RegisterClient> = {
     return perKey(context, keyOptionsOf(context), () => oneRegister(cas));
   },
   operations: {
-    read: async (client, _value, { key }) => resultOf('read', (await client.read(key)) ?? null, kinds.numberOrNull),
+    read: async (client, _value, { key }) => resultOf('read', await client.read(key), kinds.numberOrNull),
     write: async (client, value: number, { key }) => void (await client.write(key, value)),
     cas: async (client, [from, to]: readonly [number, number], { key }) => {
       if (client.cas === undefined) throw new Refused('the client has no cas', 'not-offered');

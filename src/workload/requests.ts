@@ -14,7 +14,7 @@ export const requests: Workload<KeyedRequestClient> = {
   // Requests are split into groups of limited size that share a key prefix. A read records only the requests in its own group, because recording all
   // of them on every read would make the history too large.
   options: { keys: 2, operations: 250 },
-  start: (context) => perKey(context, keyOptionsOf(context), oneGroup),
+  start: (context) => perKey(context, { ...keyOptionsOf(context), readsAllNodes: true }, oneGroup),
   operations: {
     request: async (client, request: string) => void (await client.request(request)),
     read: async (client, _value, { key }) => {
@@ -23,9 +23,12 @@ export const requests: Workload<KeyedRequestClient> = {
     },
   },
   promises: ['linearizable', 'eventual'],
+  converges: true,
   checkers: {
     'exactly-once': (history, { promise }) =>
-      independently((part) => checkSetFull(part, { linearizable: promise === 'linearizable', words }))(history),
+      independently((part) =>
+        checkSetFull(part, { linearizable: promise === 'linearizable', eventual: promise === 'eventual', words }),
+      )(history),
   },
 };
 

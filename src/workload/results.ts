@@ -14,6 +14,7 @@ export const kinds = {
   number: ['a number', isNumber],
   numberOrNull: ['a number or null', (value) => value === null || isNumber(value)],
   numbers: ['a list of numbers', isListOf(isNumber)],
+  numbersOrNull: ['a list of numbers or null', (value) => value === null || isListOf(isNumber)(value)],
   texts: ['a list of texts', isListOf(isText)],
   numbersByName: ['numbers by account', isRecordOf(isNumber)],
   yesOrNo: ['true or false', isBoolean],
@@ -27,7 +28,7 @@ export const kinds = {
 export function resultOf<T>(method: string, value: T, [expected, is]: Kind): T {
   if (is(value)) return value;
   const found = `the client's ${method} returned ${foundText(value)}, but ${expected} is expected`;
-  throw new ChaosError(wrongResultCode, found);
+  throw new ChaosError(wrongResultCode, value === undefined ? `${found}; is a \`return\` missing?` : found);
 }
 
 type Part = readonly [f: string, key: string, value: unknown];

@@ -12,17 +12,19 @@ export const set: Workload<SetClient> = {
   summary: 'adds unique elements to sets and reads them; each must stay in its set',
   // Sets are kept small, because every read returns the whole set.
   options: { keys: 2, operations: 250 },
-  start: (context) => perKey(context, keyOptionsOf(context), oneSet),
+  start: (context) => perKey(context, { ...keyOptionsOf(context), readsAllNodes: true }, oneSet),
   operations: {
     add: async (client, element: number, { key }) => void (await client.add(key, element)),
-    read: async (client, _value, { key }) => resultOf('read', (await client.read(key)) ?? [], kinds.numbers),
+    read: async (client, _value, { key }) => resultOf('read', await client.read(key), kinds.numbersOrNull) ?? [],
   },
   promises: ['linearizable', 'eventual', 'acknowledged-only'],
+  converges: true,
   checkers: {
     'set-full': (history, { promise }) =>
       independently((part) =>
         checkSetFull(part, {
           linearizable: promise === 'linearizable',
+          eventual: promise !== 'linearizable',
           dirtyReads: promise === 'acknowledged-only',
         }),
       )(history),

@@ -3,7 +3,7 @@ import type { Clock, Timer } from '../base/clock.ts';
 import { asChaosError } from '../base/errors.ts';
 import { notSent } from '../checker/unsent.ts';
 import type { OperationError } from '../history/operation.ts';
-import { type Client, type Completion, isRefused } from '../system/tested-node.ts';
+import { type Client, type Completion, isRefused, type LoggedRequest } from '../system/tested-node.ts';
 import type { ClosableClient } from '../system/typed-clients.ts';
 import type { Workload } from './workload.ts';
 
@@ -16,6 +16,8 @@ export interface TypedClientPorts {
   readonly isStarting?: () => boolean;
   /** The total time lost to machine overload so far, in milliseconds. Operation time limits are extended accordingly. */
   readonly lostMs?: () => number;
+  /** The log of the client's `TestedNode`. It is cleared before each operation. */
+  readonly requests?: LoggedRequest[];
 }
 
 /** The number of operations that may time out waiting for the same connection before a new connection is opened. */
@@ -32,7 +34,7 @@ const mostWaits = 3;
  */
 export function typedClient(
   workload: Workload,
-  { clock, node, timeoutMs, open, isStarting = () => false, lostMs = () => 0 }: TypedClientPorts,
+  { clock, node, timeoutMs, open, isStarting = () => false, lostMs = () => 0, requests = [] }: TypedClientPorts,
 ): Client {
   let opened: Promise<ClosableClient> | null = null;
   let waits = 0;
@@ -90,7 +92,8 @@ export function typedClient(
           async (client) => {
             if (timer === null) return;
             isSent = true;
-            settle(await ended(() => call(client, invocation.value, { key: String(invocation.key), node })));
+            requests.length = 0;
+            settle(await ended(() => call(client, invocation.value, { key: String(invocation.key), node }), requests));
           },
           (thrown: unknown) => settle({ type: 'fail', error: errorOf(thrown) }),
         );
@@ -102,13 +105,26 @@ export function typedClient(
   };
 }
 
-async function ended(call: () => Promise<unknown>): Promise<Completion> {
+async function ended(call: () => Promise<unknown>, requests: readonly LoggedRequest[]): Promise<Completion> {
   try {
     const value = await call();
     return value === undefined ? { type: 'ok' } : { type: 'ok', value };
   } catch (thrown) {
-    return { type: isRefused(thrown) ? 'fail' : 'info', error: errorOf(thrown) };
+    const error = errorOf(thrown);
+    if (!isRefused(thrown)) return { type: 'info', error };
+    if (!mayHaveTakenEffect(requests)) return { type: 'fail', error };
+    const message = `${error.message}, but an earlier request of the same operation may have taken effect`;
+    return { type: 'info', error: { ...error, message } };
   }
+}
+
+/**
+ * Whether an operation may have taken effect although its last request was refused, as in a client that retries. A client that throws `Refused` after
+ * a successful request knows what that request did. A refused connection says nothing about it.
+ */
+function mayHaveTakenEffect(requests: readonly LoggedRequest[]): boolean {
+  const [last, ...earlier] = requests.map(({ outcome }) => outcome).reverse();
+  return earlier.includes('unknown') || (last === 'not-sent' && earlier.includes('succeeded'));
 }
 
 /** Extracts an error's message and code. The code comes from the database driver, if it provides one. The report groups errors by this code. */

@@ -25,8 +25,10 @@ export interface Workload<Typed extends object = object> {
   start(context: WorkloadContext): WorkloadRun;
   /** The functions that perform operations with a client, keyed by operation name (`f`). */
   readonly operations: Readonly<Record<string, CallClient<Typed>>>;
-  /** Consistency levels that systems can promise, strongest first. The first one is the default. */
+  /** Consistency levels that systems can promise, such as `linearizable`. The first one is the default. */
   readonly promises?: readonly string[];
+  /** Whether `settle` and the final reads are repeated while a checker reports the statistic `missing`, as those of sets, counters, banks and queues do. */
+  readonly converges?: boolean;
   readonly checkers: Readonly<Record<string, WorkloadChecker>>;
 }
 

@@ -26,6 +26,14 @@ describe('a run ends if a client returns', () => {
   it.each([
     ['register', { f: 'read' }, '5', 'read returned "5", but a number or null is expected'],
     ['register', { f: 'read' }, Number.NaN, 'read returned NaN'],
+    [
+      'register',
+      { f: 'read' },
+      undefined,
+      'read returned undefined, but a number or null is expected; is a `return` missing?',
+    ],
+    ['set', { f: 'read' }, undefined, 'read returned undefined'],
+    ['queue', { f: 'dequeue', value: { attempt: '1' } }, undefined, 'dequeue returned undefined'],
     ['register', { f: 'cas', value: [1, 2] }, { swapped: false }, 'cas returned {"swapped":false}, but true or false'],
     ['set', { f: 'read' }, ['1', '2'], 'read returned ["1","2"], but a list of numbers'],
     ['counter', { f: 'read' }, '12', 'read returned "12", but a number'],
@@ -60,8 +68,7 @@ describe('a run ends if a client returns', () => {
   });
 });
 
-it('a missing value is read as null', async () => {
-  expect(await completionBy('register', { f: 'read' }, undefined)).toEqual({ type: 'ok', value: null });
+it('a missing value in a transaction is read as null', async () => {
   const read = [['r', 'k1', undefined]];
   expect(await completionBy('append', { f: 'txn', value: [['r', 'k1', null]] }, read)).toMatchObject({ type: 'ok' });
 });

@@ -1,6 +1,7 @@
 import type { Operation, Pair } from '../../history/operation.ts';
-import { type CheckerResult, citing, counted, enumeration, Findings } from '../verdict.ts';
+import { type Anomaly, type CheckerResult, citing, counted, enumeration, Findings } from '../verdict.ts';
 import { callsOf, type Vocabulary } from '../vocabulary.ts';
+import { Convergence, type ConvergenceOptions } from './convergence.ts';
 import {
   greatest,
   isNumeric,
@@ -11,11 +12,11 @@ import {
   named,
   operationOutcome,
   plus,
-  recoveryOf,
   type Success,
+  updatesByRead,
 } from './values.ts';
 
-export interface BankOptions {
+export interface BankOptions extends Pick<ConvergenceOptions, 'linearizable'> {
   /** The sum of all balances. Defaults to the total in the first read. */
   readonly total?: Numeric;
   /** The names of all accounts. Defaults to the accounts in the first read. */
@@ -37,8 +38,10 @@ export const bankVocabulary: Vocabulary = {
  * - `unexpected-account`: a read shows an unknown account.
  * - `nil-balance`: a read shows an account without a balance.
  * - `negative-balance`: a read shows a negative balance, and these are not allowed.
- * - `wrong-balance`: after the system has recovered from all faults, the balances differ from the first read plus all later transfers. This catches
- *   the loss of an entire transfer, which leaves the total unchanged.
+ * - `wrong-balance`: on every node, the balances of the last final read differ from the first read plus all later transfers. This catches the loss
+ *   of an entire transfer, which leaves the total unchanged.
+ * - `not-converged`: this is so on some nodes only, or the nodes keep different balances.
+ * - `stale`: the bank must be `linearizable`, and an earlier read does not reflect the transfers that were acknowledged before it began.
  *
  * A transfer with an unknown outcome may or may not be included in the final balances. For up to 24 such transfers, every combination is tried.
  * Beyond that, each balance only has to lie within its possible range.
@@ -62,10 +65,16 @@ export function checkBank(history: readonly Operation[], options: BankOptions = 
   };
   const findings = new Findings();
   for (const balances of reads) judgeBalances(balances, expected, findings);
-  const recovered = recoveryOf(history);
-  const last = reads.filter(({ read }) => read.invocation.index > recovered);
-  if (last.length > 0 && findings.total === 0)
-    judgeTransfers(last, transfersSince(named(calls, 'transfer'), first), findings);
+  const { linearizable = false } = options;
+  const convergence = new Convergence(history, named(calls, 'read'), findings, { linearizable });
+  const checked = (linearizable ? named(calls, 'read').filter(isOk) : convergence.reads).filter(
+    ({ invocation }) => invocation.index > first.read.completion.index,
+  );
+  const problems = wrongBalances(checked, named(calls, 'transfer'), first, new Set(convergence.reads));
+  if (findings.total === 0) convergence.checkStates((read) => problems.get(read), stateOf);
+  if (findings.total === 0 && linearizable) {
+    for (const { sentence, operations } of problems.values()) findings.add('stale', () => ({ sentence, operations }));
+  }
   const stats = {
     reads: reads.length,
     accounts: expected.accounts.size,
@@ -73,7 +82,8 @@ export function checkBank(history: readonly Operation[], options: BankOptions = 
     ...rangeOf(reads),
     ...findings.counts(),
   };
-  return findings.verdict(stats, () => {
+  const isComplete = (read: Success): boolean => !problems.has(read);
+  return convergence.verdict(stats, isComplete, () => {
     const shown = reads.length === 1 ? 'the one read shows' : `all ${reads.length} reads show`;
     return [true, `${shown} the total ${expected.total} over ${counted(expected.accounts.size, 'account')}`];
   });
@@ -144,54 +154,65 @@ function judgeBalances({ read, balances, total }: Balances, expected: Expected, 
 interface Transfers {
   /** The balances from the first read, updated with every later transfer that definitely took effect. */
   readonly balances: ReadonlyMap<string, Numeric>;
-  /**
-   * The transfers that may or may not need to be added to the first read's balances: their outcome is unknown, or they began before that read
-   * completed. Each is a list of balance changes.
-   */
+  /** The transfers that may or may not need to be added to these balances. Each is a list of balance changes. */
   readonly possible: readonly Changes[];
 }
 
 type Changes = readonly (readonly [account: string, change: Numeric])[];
 
-/** Splits the transfers into those that a final read must include and those that it may include. */
-function transfersSince(transfers: readonly Pair[], { read, balances: first }: Balances): Transfers {
-  const balances = new Map([...first].map(([account, balance]) => [account, balance ?? 0]));
-  const possible: Changes[] = [];
-  for (const transfer of transfers) {
-    const outcome = operationOutcome(transfer);
-    if (outcome === 'fail') continue;
-    const { from, to, amount } = transfer.invocation.value as { from: string; to: string; amount: Numeric };
-    const changes: Changes = [
-      [from, -amount],
-      [to, amount],
-    ];
-    if (outcome === 'ok' && transfer.invocation.index > read.completion.index) apply(changes, balances);
-    else possible.push(changes);
-  }
-  return { balances, possible };
+function changesOf({ invocation }: Pair): Changes {
+  const { from, to, amount } = invocation.value as { from: string | number; to: string | number; amount: Numeric };
+  return [
+    [String(from), -amount],
+    [String(to), amount],
+  ];
 }
 
 function apply(changes: Changes, balances: Map<string, Numeric>): void {
   for (const [account, change] of changes) balances.set(account, plus(balances.get(account) ?? 0, change));
 }
 
-/** Checks the balances at the end of the run. One correct final read is enough, because other nodes may lag behind. */
-function judgeTransfers(reads: readonly Balances[], transfers: Transfers, findings: Findings): void {
-  const last = reads.at(-1);
-  if (last === undefined || reads.some(({ balances }) => unexplained(balances, transfers).length === 0)) return;
-  const { index } = last.read.completion;
-  findings.add('wrong-balance', () => {
-    const accounts = unexplained(last.balances, transfers);
-    const [account = ''] = accounts;
+/** Formats balances so that equal states have equal strings. A read may omit an empty account. */
+function stateOf(read: Success): string {
+  const entries = [...balancesOf(read).balances].filter(([, balance]) => balance !== 0);
+  return JSON.stringify(entries.map((entry) => entry.join(': ')).sort());
+}
+
+/** Returns an anomaly for each read that does not fit the transfers. Only `finals` get the expensive search; other reads are compared with bounds. */
+function wrongBalances(
+  reads: readonly Success[],
+  calls: readonly Pair[],
+  first: Balances,
+  finals: ReadonlySet<Success>,
+) {
+  const anomalies = new Map<Success, Anomaly>();
+  const balances = new Map([...first.balances].map(([account, balance]) => [account, balance ?? 0]));
+  // The first read may already reflect a transfer that began before it ended, so such a transfer counts as unacknowledged.
+  const updates = calls
+    .filter((call) => operationOutcome(call) !== 'fail')
+    .map((call) => (call.invocation.index > first.read.completion.index ? call : { ...call, completion: null }));
+  for (const { read, acknowledged, possible } of updatesByRead(reads, updates)) {
+    for (const transfer of acknowledged) apply(changesOf(transfer), balances);
+    const transfers = { balances, possible: possible.map(changesOf) };
+    const shown = balancesOf(read).balances;
+    const accounts = finals.has(read) ? unexplained(shown, transfers) : outOfBounds(shown, transfers);
+    const [account] = accounts;
+    if (account === undefined) continue;
+    const { index } = read.completion;
     const { lower, upper } = boundsOf(account, transfers);
     const expected = lower === upper ? `${lower}` : `between ${lower} and ${upper}`;
-    const found = last.balances.get(account) ?? 0;
-    const sentence =
+    const found = shown.get(account) ?? 0;
+    const [when, which] = finals.has(read) ? ['in the end', 'a final read'] : ['by then', 'a read'];
+    const problem =
       found < lower || found > upper
-        ? `By the acknowledged transfers account ${account} has ${expected} in the end, but a final read shows ${found} (operation ${index})`
-        : `The balances of a final read do not fit the acknowledged transfers, whichever of the ${counted(transfers.possible.length, 'unknown one')} were made (operation ${index})`;
-    return { sentence: `${sentence}: some were lost, or made twice.`, operations: [index], details: { accounts } };
-  });
+        ? `By the acknowledged transfers account ${account} has ${expected} ${when}, but ${which} shows ${found}`
+        : `The balances of a final read do not fit the acknowledged transfers, whichever of the ${counted(possible.length, 'unknown one')} were made`;
+    const sentence = `${problem} (operation ${index}): some are missing, or were applied twice.`;
+    const gapOf = (name: string): number => Math.abs(Number(balances.get(name) ?? 0) - Number(shown.get(name) ?? 0));
+    const missing = accounts.reduce((sum, name) => sum + gapOf(name), 0);
+    anomalies.set(read, { kind: 'wrong-balance', sentence, operations: [index], details: { accounts, missing } });
+  }
+  return anomalies;
 }
 
 /**
@@ -200,16 +221,21 @@ function judgeTransfers(reads: readonly Balances[], transfers: Transfers, findin
  */
 const mostChosen = 24;
 
-/** Returns the accounts whose balances cannot be explained by any subset of the uncertain transfers. */
-function unexplained(read: Balances['balances'], transfers: Transfers): readonly string[] {
-  const accounts = [...read.keys()];
-  const outside = accounts.filter((account) => {
+/** Returns the accounts whose balances are out of bounds. An account that a read omits has the balance 0. */
+function outOfBounds(read: Balances['balances'], transfers: Transfers): readonly string[] {
+  return [...new Set([...read.keys(), ...transfers.balances.keys()])].filter((account) => {
     const { lower, upper } = boundsOf(account, transfers);
     const balance = read.get(account) ?? 0;
     return balance < lower || balance > upper;
   });
+}
+
+/** Returns the accounts whose balances cannot be explained by any subset of the uncertain transfers. */
+function unexplained(read: Balances['balances'], transfers: Transfers): readonly string[] {
+  const outside = outOfBounds(read, transfers);
   const { possible, balances } = transfers;
   if (outside.length > 0 || possible.length > mostChosen) return outside;
+  const accounts = [...new Set([...read.keys(), ...possible.flat().map(([account]) => account)])];
   // Meet in the middle. Apply every subset of the first half of the transfers to the known balances, and undo every subset of the second half from
   // the read's balances. The read is explained if the two sets of results overlap.
   const half = Math.ceil(possible.length / 2);

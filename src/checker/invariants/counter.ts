@@ -1,12 +1,15 @@
 import { smallest } from '../../base/binary-search.ts';
 import { type Operation, type Pair, RefusedOperation } from '../../history/operation.ts';
-import { type CheckerResult, citing, counted, Findings } from '../verdict.ts';
+import { type Anomaly, type CheckerResult, citing, counted, Findings } from '../verdict.ts';
 import { callsOf, type Vocabulary } from '../vocabulary.ts';
+import { Convergence, type ConvergenceOptions } from './convergence.ts';
 import {
   badInitial,
   greatest,
+  isMarkedFinal,
   isNumeric,
   isOk,
+  isWhole,
   malformed,
   type Numeric,
   named,
@@ -14,6 +17,7 @@ import {
   plus,
   returnsSum,
   type Success,
+  updatesByRead,
 } from './values.ts';
 
 export const counterVocabulary: Vocabulary = {
@@ -22,7 +26,7 @@ export const counterVocabulary: Vocabulary = {
   needsInvocations: true,
 };
 
-export interface CounterOptions {
+export interface CounterOptions extends Pick<ConvergenceOptions, 'eventual'> {
   /** The initial value; 0 by default. */
   readonly initial?: unknown;
 }
@@ -30,32 +34,41 @@ export interface CounterOptions {
 /**
  * Checks a counter workload with `read` and `add` operations. Amounts may be negative. A read must include every addition acknowledged before it
  * began. It may include any other addition that was invoked before it ended and did not fail. A read outside the resulting range is `out-of-bounds`.
- * The verdict is `unknown` if no operation succeeded.
+ * A read within the range that no choice of those additions adds up to is `impossible-sum`. The verdict is `unknown` if no operation succeeded.
  *
- * If any reads are marked as final, the counter is treated as eventually consistent, as in Maelstrom. In that case, only the final reads must include
- * all acknowledged additions, and the verdict is `unknown` if none of them succeeded.
+ * The counter is eventually consistent if `eventual` is set, or if any reads are marked as final, as in Maelstrom. In that case, only the last final
+ * read of each node must include all acknowledged additions, and the verdict is `unknown` if no final read succeeded.
  */
-export function checkCounter(history: readonly Operation[], { initial }: CounterOptions = {}): CheckerResult {
+export function checkCounter(history: readonly Operation[], { initial, eventual }: CounterOptions = {}): CheckerResult {
   const calls = callsOf(history, counterVocabulary);
   const first = initial ?? 0;
   if (!isNumeric(first)) throw badInitial('a number');
   const additions = additionsOf(named(calls, 'add'), first);
-  const isEventual = named(calls, 'read').some(isFinal);
-  const reads = named(calls, 'read').filter(isOk);
-  const finals = isEventual ? reads.filter(isFinal).length : reads.length;
+  const attempts = named(calls, 'read');
+  const isEventual = eventual ?? attempts.some(isMarkedFinal);
+  const reads = attempts.filter(isOk);
   const findings = new Findings();
+  const convergence = new Convergence(history, attempts, findings, { linearizable: !isEventual });
+  const { reads: finals, last } = convergence;
+  const impossible = impossibleSums(isEventual ? finals : reads, named(calls, 'add'), first, last);
+  const problemOf = (read: Success, isBehind = false): Anomaly | undefined => {
+    const [found, bounds] = [countOf(read), additions.boundsOf(read, isBehind)];
+    if (found >= bounds.lower && found <= bounds.upper) return isBehind ? undefined : impossible.get(read);
+    return outOfBounds(read, found, bounds, additions, additions.failedBehind(read, found, bounds));
+  };
+  const isComplete = (read: Success): boolean => problemOf(read) === undefined;
   const widths: Numeric[] = [];
   for (const read of reads) {
-    const bounds = additions.boundsOf(read, isEventual && !isFinal(read));
-    widths.push(plus(bounds.upper, -bounds.lower));
-    // Null counts as 0, because in many stores the counter does not exist before the first addition.
-    const found = read.completion.value === null ? 0 : read.completion.value;
-    if (!isNumeric(found)) throw malformed(read.completion, 'the value of a read must be a number');
-    if (found >= bounds.lower && found <= bounds.upper) continue;
-    findings.add('out-of-bounds', () => {
-      return outOfBounds(read, found, bounds, additions, additions.failedBehind(read, found, bounds));
-    });
+    const { lower, upper } = additions.boundsOf(read, isEventual && !last.includes(read));
+    widths.push(plus(upper, -lower));
+    const problem = problemOf(read, isEventual);
+    if (problem === undefined) continue;
+    if (last.includes(read) && countOf(read) < lower) convergence.missing++;
+    const isLate = last.length > 0 && countOf(read) < lower && last.every(isComplete);
+    const late = isLate ? ' The final reads are complete, so it may have been late, not lost.' : '';
+    findings.add(problem.kind, () => ({ ...problem, sentence: `${problem.sentence}${late}` }));
   }
+  if (findings.total === 0) convergence.checkStates(problemOf, (read) => `${countOf(read)}`);
   const stats = {
     additions: additions.count,
     acknowledged: additions.acknowledged,
@@ -63,11 +76,11 @@ export function checkCounter(history: readonly Operation[], { initial }: Counter
     widest: greatest(widths),
     ...findings.counts(),
   };
-  return findings.verdict(stats, () => {
+  return convergence.verdict(stats, isComplete, () => {
     if (isEventual) {
-      if (finals === 0) return ['unknown', 'no final read succeeded, and others of an eventual counter may be behind'];
-      const what = finals === 1 ? 'the final read has' : `all ${finals} final reads have`;
-      return [true, `${what} all that was added; ${reads.length - finals} before them may have been behind`];
+      if (last.length === 0) return ['unknown', 'no final read succeeded, and other reads may be stale'];
+      const what = last.length === 1 ? 'the final read has' : `all ${last.length} final reads have`;
+      return [true, `${what} all that was added; ${reads.length - last.length} before them may have been behind`];
     }
     if (reads.length > 0) {
       const what = reads.length === 1 ? 'the one read lies' : `all ${reads.length} reads lie`;
@@ -77,6 +90,39 @@ export function checkCounter(history: readonly Operation[], { initial }: Counter
     const added = `${counted(additions.acknowledged, 'addition')} were acknowledged`;
     return [true, `the counter was never read, so no bound was broken; ${added}`];
   });
+}
+
+function countOf({ completion }: Success): Numeric {
+  // Null counts as 0, because in many stores the counter does not exist before the first addition.
+  const found = completion.value === null ? 0 : completion.value;
+  if (!isNumeric(found)) throw malformed(completion, 'the value of a read must be a number');
+  return found;
+}
+
+/** The maximum number of possible sums that are enumerated for a read. Beyond it, the read only has to lie within its bounds. */
+const maxSums = { ofLastRead: 2 ** 16, ofOtherRead: 2 ** 5 };
+
+/** Returns an anomaly for each read whose value is not the sum of the acknowledged additions and some of the others. */
+function impossibleSums(reads: readonly Success[], calls: readonly Pair[], initial: Numeric, last: readonly Success[]) {
+  const anomalies = new Map<Success, Anomaly>();
+  const amountOf = ({ invocation }: Pair) => invocation.value as Numeric;
+  let certain = initial;
+  for (const { read, acknowledged, possible } of updatesByRead(reads, calls)) {
+    certain = acknowledged.map(amountOf).reduce(plus, certain);
+    const max = last.includes(read) ? maxSums.ofLastRead : maxSums.ofOtherRead;
+    const found = plus(countOf(read), 0);
+    const sums = new Set([plus(certain, 0)]);
+    for (const addition of possible) {
+      if (sums.has(found) || sums.size > max) break;
+      for (const sum of [...sums]) sums.add(plus(sum, amountOf(addition)));
+    }
+    // The order of floating-point additions changes their sum slightly, so only integers are compared exactly.
+    if (sums.has(found) || sums.size > max || ![...sums].every(isWhole)) continue;
+    const { index } = read.completion;
+    const sentence = `A read returned ${found} (operation ${index}), but ${certain} was certain, and no choice of ${counted(possible.length, 'other addition')} makes up the difference.`;
+    anomalies.set(read, { kind: 'impossible-sum', sentence, operations: [index] });
+  }
+  return anomalies;
 }
 
 interface Bounds {
@@ -99,10 +145,6 @@ interface Additions {
    * returns the history index of the last failed addition, as a one-element list to cite in the report. Otherwise returns an empty list.
    */
   failedBehind(read: Success, found: Numeric, bounds: Bounds): readonly number[];
-}
-
-function isFinal({ invocation, completion }: Pair): boolean {
-  return invocation.final === true || completion?.final === true;
 }
 
 function additionsOf(calls: readonly Pair[], initial: Numeric): Additions {
@@ -204,8 +246,9 @@ function outOfBounds(
           ? 'Something was counted twice, or was never added.'
           : 'Something that was added is missing.';
   return {
+    kind: 'out-of-bounds',
     sentence: `A read returned ${found} (operation ${completion.index}), but ${limit}. ${why}`,
     operations: citing(invocation.index, completion.index, ...failed),
-    details: { found, lower, upper },
+    details: { found, lower, upper, ...(found < lower ? { missing: Number(lower) - Number(found) } : {}) },
   };
 }

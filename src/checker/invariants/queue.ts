@@ -1,6 +1,7 @@
-import type { Operation } from '../../history/operation.ts';
+import type { Operation, Pair } from '../../history/operation.ts';
 import { type CheckerResult, citing, counted, Findings } from '../verdict.ts';
 import { callsOf, type Vocabulary } from '../vocabulary.ts';
+import { Convergence, type ConvergenceOptions } from './convergence.ts';
 import {
   acknowledgedAt,
   atFirst,
@@ -9,11 +10,13 @@ import {
   initialElements,
   isOk,
   malformed,
+  named,
   operationOutcome,
+  type Success,
   valueText,
 } from './values.ts';
 
-export interface QueueOptions {
+export interface QueueOptions extends Pick<ConvergenceOptions, 'eventual'> {
   /** The initial elements; none by default. */
   readonly initial?: unknown;
   /** Whether elements may be delivered more than once. If so, redeliveries are counted as `repeated` rather than reported as anomalies. */
@@ -34,7 +37,8 @@ export function checkQueue(history: readonly Operation[], options: QueueOptions 
   const queue = observe(history, options);
   const findings = new Findings();
   judgeDequeues(queue, options, findings);
-  return verdictOn(queue, findings, null, 'each element that was dequeued had been enqueued before');
+  const stats = { ...statsOf(queue), ...findings.counts() };
+  return findings.verdict(stats, () => verdictOn(stats, 'each element that was dequeued had been enqueued before'));
 }
 
 /**
@@ -53,20 +57,25 @@ export function checkTotalQueue(history: readonly Operation[], options: QueueOpt
     (element) => element.dequeued.length < element.acknowledged.length,
   );
   const count = missing.reduce((sum, element) => sum + element.acknowledged.length - element.dequeued.length, 0);
+  const convergence = new Convergence(history, queue.dequeues, findings, options);
   if (count > queue.uncertain)
-    for (const element of missing) findings.add('lost', () => lost(element, count, queue.uncertain));
-  const unknown =
-    count > 0 && count <= queue.uncertain
-      ? `${counted(count, 'element')} did not come out, and ${
-          queue.uncertain === Number.POSITIVE_INFINITY ? 'a drain' : counted(queue.uncertain, 'dequeue')
-        } of unknown outcome may have taken them`
-      : null;
-  return verdictOn(
-    queue,
-    findings,
-    unknown,
-    `every acknowledged element came out, each ${options.atLeastOnce ? 'at least ' : ''}once`,
-  );
+    for (const element of missing) convergence.report('lost', () => lost(element, count, queue.uncertain));
+  // A run also waits for elements that a dequeue with an unknown outcome may have taken, because they may be delivered again.
+  convergence.missing = count;
+  let lastArrival = atFirst;
+  for (const { dequeued } of queue.elements.values()) lastArrival = Math.max(lastArrival, dequeued[0] ?? atFirst);
+  // An element was late if it came out after the queue had appeared empty.
+  const isComplete = ({ completion }: Success) => completion.index > lastArrival || takenBy(completion).length > 0;
+  const stats = { ...statsOf(queue), ...findings.counts() };
+  return convergence.verdict(stats, isComplete, () => {
+    const times = options.atLeastOnce ? 'at least once' : 'once';
+    if (count === 0) return verdictOn(stats, `every acknowledged element came out, each ${times}`);
+    const takers = queue.uncertain === Number.POSITIVE_INFINITY ? 'a drain' : counted(queue.uncertain, 'dequeue');
+    return [
+      'unknown',
+      `${counted(count, 'element')} did not come out, and ${takers} of unknown outcome may have taken them`,
+    ];
+  });
 }
 
 interface Element {
@@ -84,6 +93,7 @@ interface Queue {
   readonly elements: ReadonlyMap<Identity, Element>;
   /** The maximum number of elements that operations with an unknown outcome may have removed. Infinity if any of those operations is a drain. */
   readonly uncertain: number;
+  readonly dequeues: readonly Pair[];
 }
 
 function observe(history: readonly Operation[], { initial }: QueueOptions): Queue {
@@ -115,11 +125,11 @@ function observe(history: readonly Operation[], { initial }: QueueOptions): Queu
     else element.enqueued.push(invocation.index);
     if (outcome === 'ok' && completion !== null) element.acknowledged.push(completion.index);
   }
-  const takers = pairs.filter(isOk).filter(({ invocation }) => invocation.f !== 'enqueue');
-  for (const { completion } of takers.toSorted((a, b) => a.completion.index - b.completion.index)) {
+  const dequeues = named(pairs, 'dequeue', 'drain');
+  for (const { completion } of dequeues.filter(isOk).sort((a, b) => a.completion.index - b.completion.index)) {
     for (const value of takenBy(completion)) elementOf(value).dequeued.push(completion.index);
   }
-  return { elements, uncertain };
+  return { elements, uncertain, dequeues };
 }
 
 /** Returns the elements that an operation removed from the queue. Some systems return nil when the queue is empty. */
@@ -179,12 +189,8 @@ function lost({ value, enqueued, acknowledged }: Element, missing: number, uncer
   };
 }
 
-function verdictOn(queue: Queue, findings: Findings, unknown: string | null, established: string): CheckerResult {
-  const stats = { ...statsOf(queue), ...findings.counts() };
-  return findings.verdict(stats, () => {
-    if (unknown !== null) return ['unknown', unknown];
-    return stats.dequeued === 0 ? ['unknown', 'nothing was dequeued'] : [true, `${established} (${stats.dequeued})`];
-  });
+function verdictOn({ dequeued }: { readonly dequeued: number }, established: string): [true | 'unknown', string] {
+  return dequeued === 0 ? ['unknown', 'nothing was dequeued'] : [true, `${established} (${dequeued})`];
 }
 
 function statsOf({ elements, uncertain }: Queue) {

@@ -1,7 +1,8 @@
 import { quantile } from '../../base/quantile.ts';
 import type { Operation } from '../../history/operation.ts';
-import { type CheckerResult, citing, counted, Findings } from '../verdict.ts';
+import { type CheckerResult, citing, counted, enumeration, Findings } from '../verdict.ts';
 import { callsOf } from '../vocabulary.ts';
+import { Convergence, type ConvergenceOptions } from './convergence.ts';
 import {
   type Attempt,
   attemptsOf,
@@ -14,23 +15,9 @@ import {
   setVocabulary,
   unexpected,
 } from './set.ts';
-import {
-  acknowledgedAt,
-  type Identity,
-  identityOf,
-  isOk,
-  named,
-  recoveryOf,
-  type Success,
-  valueText,
-} from './values.ts';
+import { acknowledgedAt, type Identity, identityOf, isOk, named, type Success, valueText } from './values.ts';
 
-export interface SetFullOptions extends SetOptions {
-  /**
-   * Whether the set must be linearizable. If so, once an element has been acknowledged or returned by a read, it must appear in every read that
-   * begins later.
-   */
-  readonly linearizable?: boolean;
+export interface SetFullOptions extends SetOptions, ConvergenceOptions {
   /**
    * Whether an element may disappear after being read, provided that its add was never acknowledged. This can happen when reads do not wait for
    * replication.
@@ -52,16 +39,13 @@ export interface SetFullOptions extends SetOptions {
  *   `vanished` instead.
  * - If no read began after the element became known, the element cannot be checked.
  *
- * Final reads, which run after the system has recovered from its faults, are treated more leniently because a node may still lag. It is enough for
- * one of them to contain the element. The final reads that miss it then count as stale.
+ * An element is not lost if the last final read of some node contains it. Every node whose last final read does not is then `not-converged`.
  *
  * An element that was never added is `unexpected`, and one that appears twice in a read is `duplicated`. Stale reads are an anomaly (`stale`) only if
  * the set must be linearizable.
  */
-export function checkSetFull(
-  history: readonly Operation[],
-  { linearizable = false, dirtyReads = false, initial, words = ofElements }: SetFullOptions = {},
-): CheckerResult {
+export function checkSetFull(history: readonly Operation[], options: SetFullOptions = {}): CheckerResult {
+  const { linearizable = false, dirtyReads = false, initial, words = ofElements } = options;
   const calls = callsOf(history, { ...setVocabulary, name: 'set-full' });
   const attempts = attemptsOf(calls, initial);
   const reads = named(calls, 'read').filter(isOk);
@@ -72,9 +56,12 @@ export function checkSetFull(
   let stale = 0;
   let neverRead = 0;
   let vanished = 0;
-  const recovered = recoveryOf(history);
+  const convergence = new Convergence(history, named(calls, 'read'), findings, options);
+  const kept = new Set(convergence.last.flatMap(({ completion }) => collectionOf(completion).map(identityOf)));
+  /** The elements that every node must have in the end. */
+  const required: Tracked[] = [];
   for (const element of elements) {
-    const fate = fateOf(element, recovered);
+    const fate = fateOf(element, kept.has(identityOf(element.attempt.element)));
     switch (fate) {
       case 'unknown':
         break;
@@ -82,14 +69,15 @@ export function checkSetFull(
         neverRead++;
         break;
       case 'lost':
-        findings.add('lost', () => lost(element, words));
+        convergence.report('lost', () => lost(element, words));
         break;
       case 'vanished':
         vanished++;
-        if (!dirtyReads) findings.add('vanished', () => lost(element, words));
+        if (!dirtyReads) convergence.report('vanished', () => lost(element, words));
         break;
       case 'stable': {
         stable++;
+        if (!dirtyReads || element.attempt.acknowledged !== null) required.push(element);
         const delayNs = delayOf(element);
         if (delayNs !== null) delaysNs.push(delayNs);
         if (!isStale(element)) break;
@@ -97,6 +85,10 @@ export function checkSetFull(
         if (linearizable) findings.add('stale', () => staleRead(element, words));
       }
     }
+  }
+  for (const read of convergence.last) {
+    const missing = missingFrom(read, required, convergence.mustAgree);
+    if (missing.length > 0) convergence.reportNode(read, lacking(read, missing, words));
   }
   const stats = {
     attempted: attempts.size,
@@ -108,7 +100,8 @@ export function checkSetFull(
     visibleAfterNs: quantilesOf(delaysNs),
     ...findings.counts(),
   };
-  return findings.verdict(stats, () => {
+  const isComplete = (read: Success): boolean => missingFrom(read, required).length === 0;
+  return convergence.verdict(stats, isComplete, () => {
     if (stable === 0) {
       const why = reads.length === 0 ? 'no read succeeded' : `no read began after one was known to ${words.present}`;
       return ['unknown', `${why}, so no ${words.noun} could be judged`];
@@ -230,22 +223,30 @@ class Unresolved {
 
 type Fate = 'stable' | 'lost' | 'vanished' | 'never-read' | 'unknown';
 
-/**
- * Classifies an element, for example as `stable` or `lost`. `recovered` is the history index at which the system had recovered from its faults. If
- * any read that began after that index contains the element, the element is not lost, even if a later read misses it.
- */
-function fateOf({ attempt, known, present, absent }: Tracked, recovered: number): Fate {
+/** Classifies an element. `isKept` says that the last final read of some node contains it, so it is not lost even if a later read misses it. */
+function fateOf({ attempt, known, present, absent }: Tracked, isKept: boolean): Fate {
   if (known === null) return 'unknown';
   const lastSeen = present?.invocation.index ?? -1;
-  if (
-    absent !== null &&
-    known.index < absent.invocation.index &&
-    lastSeen < Math.min(absent.invocation.index, recovered)
-  ) {
+  if (absent !== null && known.index < absent.invocation.index && lastSeen < absent.invocation.index && !isKept) {
     const isAcknowledged = attempt.acknowledged !== null && attempt.acknowledged < absent.invocation.index;
     return isAcknowledged ? 'lost' : 'vanished';
   }
   return present === null ? 'never-read' : 'stable';
+}
+
+/** Returns the elements that a read lacks. Unless `isLatest` is set, only those count that were known before it began. */
+function missingFrom({ invocation, completion }: Success, elements: readonly Tracked[], isLatest = false) {
+  const found = new Set(collectionOf(completion).map(identityOf));
+  const due = elements.filter(({ known }) => isLatest || (known !== null && known.index < invocation.index));
+  return due.filter(({ attempt }) => !found.has(identityOf(attempt.element)));
+}
+
+function lacking({ completion }: Success, missing: readonly Tracked[], { noun }: SetWords) {
+  const elements = missing.slice(0, 5).map(({ attempt }) => attempt.element);
+  const more = missing.length > elements.length ? [`${missing.length - elements.length} more`] : [];
+  const witness = missing[0]?.present?.completion.index ?? completion.index;
+  const sentence = `It lacks ${counted(missing.length, noun)} (operation ${completion.index}) that other reads returned (operation ${witness}): ${enumeration([...elements.map(valueText), ...more])}.`;
+  return { sentence, operations: citing(witness, completion.index), details: { elements, missing: missing.length } };
 }
 
 function isStale({ known, absent }: Tracked): boolean {

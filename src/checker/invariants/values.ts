@@ -32,6 +32,24 @@ export function isOk(pair: Pair): pair is Success {
   return pair.completion?.type === 'ok';
 }
 
+/** Whether a call is marked as a final read, as in Maelstrom's histories. */
+export function isMarkedFinal({ invocation, completion }: Pair): boolean {
+  return invocation.final === true || completion?.final === true;
+}
+
+/** Yields each read with the updates acknowledged since the previous one began, and those it may reflect. Both lists are in invocation order. */
+export function* updatesByRead(reads: readonly Success[], updates: readonly Pair[]) {
+  let [open, next] = [[] as Pair[], 0];
+  for (const read of reads) {
+    const hasBegun = (update?: Pair): update is Pair => (update?.invocation.index ?? Infinity) < read.completion.index;
+    for (let update = updates[next]; hasBegun(update); update = updates[++next]) open.push(update);
+    const isAcknowledged = (update: Pair): boolean => isOk(update) && update.completion.index < read.invocation.index;
+    const acknowledged = open.filter(isAcknowledged);
+    open = open.filter((update) => !isAcknowledged(update) && operationOutcome(update) !== 'fail');
+    yield { read, acknowledged, possible: open.filter(hasBegun) };
+  }
+}
+
 export function badInitial(expected: string): UsageError {
   return new UsageError('bad-option', `the initial value must be ${expected}`, { remedy: 'Give another --initial.' });
 }
@@ -106,7 +124,7 @@ function fractionDigits(value: number): number {
   return Math.max(0, written - Number(exponent));
 }
 
-function isWhole(value: Numeric): boolean {
+export function isWhole(value: Numeric): boolean {
   return typeof value === 'bigint' || Number.isInteger(value);
 }
 

@@ -160,7 +160,7 @@ class Search {
   /**
    * Calls `reduce` to make the failing run smaller, then confirms that the result really fails.
    *
-   * When the failure is that the cluster never recovers, candidates are tried with a short recovery timeout to save time. A slow recovery can then
+   * When the failure is that the cluster never recovers or converges, candidates are tried with a short timeout to save time. A slow cluster can then
    * look like a failure, so the result is rerun with the full timeout. If the cluster then recovers, this function goes back to the smallest
    * candidate that fails with the full timeout, and calls `reduce` again with only that timeout.
    */

@@ -1,9 +1,11 @@
 import { firstOperations } from '../../checker/healthy-windows.ts';
+import { convergenceWait } from '../../checker/invariants/convergence.ts';
 import { type Anomaly, lastLineOf, type Results } from '../../checker/verdict.ts';
 import { clientPairs, type Operation, pairOperations } from '../../history/operation.ts';
 import { formatOperation } from '../../history/writer.ts';
 import { planOf } from '../../nemesis/plan.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
+import { convergenceTimeoutMsOf } from '../convergence.ts';
 import type { RunOptions } from '../options.ts';
 import { type ScriptedOperation, wholeEnding } from '../script.ts';
 import { type Renewal, simulateRun, simulateUnjudged } from '../simulation.ts';
@@ -16,8 +18,8 @@ export interface TrialTask {
   readonly failure: string;
   readonly modules: UserModules;
   /**
-   * Whether to accept a `no-recovery` failure without confirming it. To save CPU time, a run that looks for this failure first gets a short recovery
-   * timeout. If this is false and the cluster does not recover, the run is repeated with the full timeout.
+   * Whether to accept a failure without confirming it. To save CPU time, a run first gets a short convergence timeout, and a short recovery timeout if
+   * it looks for `no-recovery`. If this is false and such a timeout may have caused the failure, the run is repeated with the full timeouts.
    */
   readonly isHasty?: boolean;
   readonly renewal?: Renewal;
@@ -37,7 +39,7 @@ export interface Trial {
 /** The size of a run, as counts of the things that a person debugging it has to keep track of. */
 export interface Size {
   readonly faults: number;
-  /** The number of client operations, including the final reads. During recovery, all attempts on the same node count as one operation. */
+  /** The number of client operations, including the final reads. Repetitions during recovery or convergence count as one operation. */
   readonly operations: number;
   readonly clients: number;
   readonly keys: number;
@@ -45,10 +47,7 @@ export interface Size {
   readonly seconds: number;
 }
 
-/**
- * A shortened recovery timeout that saves CPU time when trying to reproduce a `no-recovery` failure, in milliseconds. Nearly all clusters that
- * recover do so within this time.
- */
+/** A shortened recovery or convergence timeout that saves CPU time, in milliseconds. Nearly all clusters that recover do so within this time. */
 const soonMs = 5000;
 
 let loading: Promise<SystemDefinition | undefined> | null = null;
@@ -64,11 +63,16 @@ export default async function tryRun({
   loading ??= loadModules(modules);
   const extras = { system: await loading, ...(renewal === undefined ? {} : { renewal }) };
   const isQuick = failure === 'no-recovery' && options.recoveryTimeoutMs > soonMs;
+  const convergenceTimeoutMs = Math.min(soonMs, convergenceTimeoutMsOf(options));
   let { results, operations } = await simulateRun(
-    isQuick ? { ...options, recoveryTimeoutMs: soonMs } : options,
+    { ...options, convergenceTimeoutMs, ...(isQuick ? { recoveryTimeoutMs: soonMs } : {}) },
     extras,
   );
-  if (isQuick && !isHasty && results.anomalies.some((anomaly) => failureName(anomaly) === failure)) {
+  const wait = operations.findLast(({ f }) => f === convergenceWait);
+  const gaveUpEarly = wait !== undefined && wait.value !== 'converged' && convergenceTimeoutMsOf(options) > soonMs;
+  const isFailing = results.anomalies.some((anomaly) => failureName(anomaly) === failure);
+  // A system that was still catching up has no verdict yet.
+  if ((gaveUpEarly && wait.value === 'progressing') || ((isQuick || gaveUpEarly) && !isHasty && isFailing)) {
     ({ results, operations } = await simulateRun(options, extras));
   }
   return {
@@ -115,10 +119,11 @@ export function sizeOf(
     index > (begun ?? history.length) && index < (ended ?? history.length);
   const all = clientPairs(history).map(({ invocation }) => invocation);
   const operations = all.filter((operation) => !isOfRecovery(operation));
+  const distinct = new Set(operations.map(({ final, node, key, index }) => (final ? `${node} ${key}` : index)));
   const recovering = new Set(all.filter(isOfRecovery).map(({ node }) => node));
   return {
     faults: faults.length,
-    operations: operations.length + recovering.size,
+    operations: distinct.size + recovering.size,
     clients: concurrency + readers,
     keys: new Set(operations.flatMap(({ key }) => (key === undefined ? [] : [key]))).size,
     nodes: nodes.length,

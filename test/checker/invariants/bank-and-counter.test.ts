@@ -160,7 +160,7 @@ describe('counter', () => {
   });
 
   it('subtracts negative amounts', () => {
-    const history = script(['invoke', 0, 'add', -3], ['invoke', 1, 'read'], ['ok', 1, 'read', -2]);
+    const history = script(['invoke', 0, 'add', -3], ['invoke', 1, 'read'], ['ok', 1, 'read', -3]);
     expect(checkCounter(history).valid).toBe(true);
     expect(checkCounter(script(['invoke', 1, 'read'], ['ok', 1, 'read', -1])).valid).toBe(false);
   });
@@ -196,18 +196,23 @@ describe('counter', () => {
       f === 'read' ? (value as number) + choices.below(9) - 4 : value,
     );
     const adds = bruteForcePairs(history, 'add').filter(({ hasFailed }) => !hasFailed);
-    const wrong = bruteForcePairs(history, 'read').filter(({ isOk, invocation, completion }) => {
-      if (!isOk || completion === undefined) return false;
+    const kinds = bruteForcePairs(history, 'read').map(({ isOk, invocation, completion }) => {
+      if (!isOk || completion === undefined) return null;
       const begun = adds.filter((add) => add.invocation.index < completion.index);
       const isCertain = (add: (typeof adds)[number]) => add.isOk && (add.completion?.index ?? 0) < invocation.index;
       const certain = begun.filter(isCertain).reduce((total, add) => total + (add.invocation.value as number), 0);
       const open = begun.filter((add) => !isCertain(add)).map((add) => add.invocation.value as number);
       const lower = open.filter((value) => value < 0).reduce((total, value) => total + value, certain);
       const upper = open.filter((value) => value > 0).reduce((total, value) => total + value, certain);
-      return (completion.value as number) < lower || (completion.value as number) > upper;
+      const found = completion.value as number;
+      if (found < lower || found > upper) return 'out-of-bounds';
+      const sums = new Set([certain]);
+      for (const value of open) for (const each of [...sums]) sums.add(each + value);
+      return sums.has(found) || sums.size > 32 ? null : 'impossible-sum';
     });
     const result = checkCounter(history);
-    expect(result.anomalies.length + (result.unlisted?.['out-of-bounds'] ?? 0)).toBe(wrong.length);
-    expect(result.valid === false).toBe(wrong.length > 0);
+    for (const kind of ['out-of-bounds', 'impossible-sum'])
+      expect(result.stats?.[kind] ?? 0).toBe(kinds.filter((each) => each === kind).length);
+    expect(result.valid === false).toBe(kinds.some((kind) => kind !== null));
   });
 });

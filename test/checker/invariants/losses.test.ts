@@ -34,8 +34,8 @@ describe('a bank', () => {
     expect(checkBank(wholeRun(during, sequential(balances(0.1, 0.3)))).valid).toBe(true);
   });
 
-  it('is valid if only one node lags behind', () => {
-    expect(checkBank(wholeRun(load, sequential(read(4), read(5)))).valid).toBe(true);
+  it('is valid if a later final read has caught up', () => {
+    expect(checkBank(wholeRun(load, sequential(read(5), read(4)))).valid).toBe(true);
   });
 });
 

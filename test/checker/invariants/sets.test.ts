@@ -177,12 +177,13 @@ describe('set-full', () => {
     ]);
   });
 
-  it('reports an element as lost after a recovery only if no node has it', () => {
+  it('reports an element as lost after a recovery only if it stays missing', () => {
     const load = sequential([0, 'add', 1, 1], [0, 'add', 2, 2], [1, 'read', null, [1, 2]]);
     const readsAfter = (...reads: readonly number[][]) =>
       wholeRun(load, sequential(...reads.map((read) => [1, 'read', null, read] as const)));
-    expect(checkSetFull(readsAfter([1], [1, 2], [1])).valid).toBe(true);
-    expect(kindsOf(checkSetFull(readsAfter([1], [1, 2], [1]), { linearizable: true }))).toEqual(['stale']);
+    expect(checkSetFull(readsAfter([1], [1, 2])).valid).toBe(true);
+    expect(kindsOf(checkSetFull(readsAfter([1], [1, 2], [1])))).toEqual(['lost']);
+    expect(kindsOf(checkSetFull(readsAfter([1], [1, 2]), { linearizable: true }))).toEqual(['stale']);
     expect(kindsOf(checkSetFull(readsAfter([1], [1])))).toEqual(['lost']);
   });
 

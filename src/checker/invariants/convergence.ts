@@ -1,0 +1,113 @@
+import { formatDuration } from '../../base/figures.ts';
+import { entryOf } from '../../base/multimap.ts';
+import type { Operation, Pair } from '../../history/operation.ts';
+import { type Anomaly, type CheckerResult, citing, enumeration, type Findings } from '../verdict.ts';
+import { isMarkedFinal, isOk, recoveryOf, type Success } from './values.ts';
+
+/** The nemesis operation that spans a run's repeated final reads. Its completion value is a `ConvergenceOutcome`. */
+export const convergenceWait = 'convergence';
+export type ConvergenceOutcome = 'converged' | 'timeout' | 'interrupted' | 'unresponsive' | 'progressing';
+
+/** The outcomes after which missing data may just be late. */
+const inconclusive: Readonly<Record<string, string>> = {
+  interrupted: 'the run was stopped before the convergence timeout',
+  unresponsive: 'a node did not respond to the final reads',
+  progressing: 'the system was still catching up; raise --convergence-timeout or lower --rate',
+};
+
+export interface ConvergenceOptions {
+  /** Whether every read must contain all that was acknowledged, or returned by a read, before it began. */
+  readonly linearizable?: boolean;
+  /** Whether only final reads can prove that data is missing. */
+  readonly eventual?: boolean;
+}
+
+/**
+ * The final reads of one object: those marked as final, and those that began after a run's recovery. A node has converged if its last final read is
+ * complete, so the order in which the nodes were read does not matter. Reads that name no node are grouped by process.
+ */
+export class Convergence {
+  /** The successful final reads in invocation order, and the last one of each node. */
+  readonly reads: readonly Success[];
+  readonly last: readonly Success[];
+  /** Whether the nodes must agree. In other histories than a run's, an update with an unknown outcome may take effect between two last reads. */
+  readonly mustAgree: boolean;
+  /** How far the nodes are from convergence, such as the number of elements that they lack. A run repeats its final reads until this is 0. */
+  missing = 0;
+  readonly #byNode = new Map<string, Success[]>();
+  readonly #unread: readonly string[];
+  readonly #startNs: number;
+  /** Why missing data proves nothing, if that is so. */
+  readonly #excuse: string | undefined;
+  readonly #isLinearizable: boolean;
+  readonly #findings: Findings;
+  #hasExcused = false;
+
+  constructor(history: readonly Operation[], reads: readonly Pair[], findings: Findings, options: ConvergenceOptions) {
+    const [start, end] = history.filter(({ process, f }) => process === 'nemesis' && f === convergenceWait);
+    const fromIndex = Math.min(recoveryOf(history), start?.index ?? Number.POSITIVE_INFINITY);
+    const finals = reads.filter((read) => isMarkedFinal(read) || read.invocation.index > fromIndex);
+    this.reads = finals.filter(isOk);
+    for (const read of this.reads) entryOf(this.#byNode, readerOf(read), () => []).push(read);
+    this.last = [...this.#byNode.values()].flatMap((ofNode) => ofNode.slice(-1));
+    const nodes = new Set(finals.flatMap(({ invocation }) => invocation.node ?? []));
+    this.#unread = [...nodes].filter((node) => !this.#byNode.has(node));
+    this.mustAgree = start !== undefined;
+    this.#startNs = (start ?? finals[0]?.invocation)?.time ?? 0;
+    if (options.eventual === true && this.reads.length === 0) this.#excuse = 'no final read succeeded';
+    else if (start !== undefined) this.#excuse = inconclusive[String(end?.value ?? 'interrupted')];
+    this.#isLinearizable = options.linearizable === true;
+    this.#findings = findings;
+  }
+
+  /** Reports missing data as an anomaly. If the system did not get its time to converge, the verdict becomes `unknown` instead. */
+  report(kind: string, describe: () => Omit<Anomaly, 'kind'>, missing = 1): void {
+    this.missing += missing;
+    const isProven = this.#excuse === undefined || (this.#isLinearizable && kind !== 'not-converged');
+    if (isProven) this.#findings.add(kind, describe);
+    else this.#hasExcused = true;
+  }
+
+  /** Reports that the node of a final read has not converged, for the reason given. `details.missing` may say how much it lacks. */
+  reportNode(read: Success, problem: Omit<Anomaly, 'kind'>): void {
+    const { node, time = 0 } = read.invocation;
+    const when = time - this.#startNs < 1e6 ? '' : ` ${formatDuration(time - this.#startNs)} into the final reads`;
+    const sentence = `No convergence on ${readerOf(read)}${when}: ${problem.sentence.replace(/^./, (first) => first.toLowerCase())}`;
+    const anomaly = { ...problem, kind: 'not-converged', sentence, ...(node === undefined ? {} : { nodes: [node] }) };
+    this.report(anomaly.kind, () => anomaly, Number(problem.details?.['missing']) || 1);
+  }
+
+  /** Checks the last reads of an object with one state, such as a counter. A problem is `not-converged` unless all nodes have one. */
+  checkStates(problemOf: (read: Success) => Anomaly | undefined, stateOf: (read: Success) => string): void {
+    const problems = this.last.map((read) => problemOf(read));
+    const correct = this.last[problems.indexOf(undefined)];
+    for (const [index, read] of this.last.entries()) {
+      const problem = problems[index];
+      if (correct === undefined) {
+        if (problem && index === 0) this.report(problem.kind, () => problem, Number(problem.details?.['missing']) || 1);
+      } else if (problem !== undefined) this.reportNode(read, problem);
+      else if (this.mustAgree && stateOf(read) !== stateOf(correct)) {
+        const sentence = `It returned ${stateOf(read)}, but ${readerOf(correct)} returned ${stateOf(correct)}.`;
+        this.reportNode(read, { sentence, operations: citing(read.completion.index, correct.completion.index) });
+      }
+    }
+  }
+
+  /** Like `Findings.verdict`. Adds the statistic `missing`, or else `convergedAfterNs`: the time from the first final read to complete ones. */
+  verdict(stats: object, isComplete: (read: Success) => boolean, rest: Parameters<Findings['verdict']>[1]) {
+    const result: CheckerResult = this.#findings.verdict({ ...stats, missing: this.missing }, () => {
+      if (this.#hasExcused) return ['unknown', `data is missing, but may only be late: ${this.#excuse}`];
+      return this.#unread.length > 0 ? ['unknown', `no final read succeeded on ${enumeration(this.#unread)}`] : rest();
+    });
+    if (result.valid !== true || this.reads.length === 0) return result;
+    const afterStale = (all: readonly Success[]) => all[all.findLastIndex((read) => !isComplete(read)) + 1 || Infinity];
+    const timesNs = [...this.#byNode.values()].map((reads) => afterStale(reads)?.invocation.time ?? 0);
+    const convergedAfterNs = Math.max(this.#startNs, ...timesNs) - this.#startNs;
+    const when = convergedAfterNs === 0 ? 'by the first final reads' : `after ${formatDuration(convergedAfterNs)}`;
+    return { ...result, reason: `${result.reason}; converged ${when}`, stats: { ...stats, convergedAfterNs } };
+  }
+}
+
+function readerOf({ invocation, completion }: Success): string {
+  return invocation.node ?? completion.node ?? `process ${invocation.process}`;
+}

@@ -1,0 +1,100 @@
+import { describe, expect, it } from 'vitest';
+import { type ChaosOptions, defineSystem, runChaos } from '../../src/index.ts';
+import { withDirectory } from '../cli/command-line.ts';
+import { isLong } from '../support/long.ts';
+
+/** Runs a workload without faults on the service of late-server.ts. */
+function run(workload: string, style: string, guarantee?: string, options: ChaosOptions = {}) {
+  const system = defineSystem({
+    name: 'late',
+    program: 'test/support/late-server.ts',
+    port: 3000,
+    nodes: 3,
+    environment: () => ({ STYLE: style }),
+    promises: () => (guarantee === undefined ? {} : { [workload]: guarantee }),
+    clients: {
+      set: (node) => ({
+        add: (set, element) => node.post('/', ['push', set, element]),
+        read: (set) => node.post('/', ['list', set]),
+      }),
+      requests: (node) => ({
+        request: (key) => node.post('/', ['push', 'requests', key]),
+        effects: () => node.post('/', ['list', 'requests']),
+      }),
+      counter: (node) => ({
+        add: (counter, amount) => node.post('/', ['push', counter, amount]),
+        read: async (counter) => (await node.post<number[]>('/', ['list', counter])).length,
+      }),
+      bank: (node) => ({
+        transfer: (...transfer) => node.post('/', ['transfer', ...transfer]),
+        read: () => node.post('/', ['balances', '']),
+      }),
+      queue: (node) => ({
+        enqueue: (element) => node.post('/', ['push', 'queue', element]),
+        dequeue: () => node.post('/', ['shift', 'queue']),
+      }),
+      register: (node) => ({ read: async () => null, write: () => node.post('/', ['list', '']) }),
+    },
+  });
+  const usual = { backend: 'sim', nemesis: 'none', timeLimit: '1s', rate: 60, seed: 1 } as const;
+  return withDirectory((runsDir) => runChaos({ ...usual, system, workload, runsDir, ...options }));
+}
+
+async function kindsOf(running: ReturnType<typeof run>): Promise<readonly string[]> {
+  return [...new Set((await running).anomalies.map(({ kind }) => kind))];
+}
+
+describe.each([
+  ['set', 'eventual', 'lost', 'stale'],
+  ['requests', 'eventual', 'lost', 'stale'],
+  ['counter', 'eventual', 'out-of-bounds', 'out-of-bounds'],
+  ['bank', undefined, 'wrong-balance', 'stale'],
+  ['queue', undefined, 'lost', null],
+] as const)('%s', (workload, guarantee, lost, stale) => {
+  const isChosen = isLong || workload === 'set';
+
+  it('accepts late work, and says how long convergence took', async () => {
+    const { valid, summary } = await run(workload, 'late', guarantee);
+    expect(valid, summary).toBe(true);
+    expect(summary).toMatch(/converged after [12](\.\d+)? s/);
+  });
+
+  it.runIf(isChosen)('does not wait for a prompt system', async () => {
+    const { valid, summary } = await run(workload, 'prompt', guarantee);
+    expect(valid, summary).toBe(true);
+    if (workload !== 'queue') expect(summary).toContain('converged by the first final reads');
+  });
+
+  it.runIf(isChosen)('reports lost work', async () => {
+    expect(await kindsOf(run(workload, 'lossy', guarantee))).toEqual([lost]);
+  });
+
+  it.runIf(isChosen && stale !== null)('names the node that never converges', async () => {
+    const { anomalies } = await run(workload, 'frozen', guarantee);
+    expect(anomalies.length).toBeGreaterThan(0);
+    for (const anomaly of anomalies) expect(anomaly).toMatchObject({ kind: 'not-converged', nodes: ['n3'] });
+  });
+
+  it.runIf(isChosen && stale !== null)('reports late work as stale if the system is linearizable', async () => {
+    expect(await kindsOf(run(workload, 'late', 'linearizable'))).toEqual([stale]);
+  });
+});
+
+describe('the convergence timeout', () => {
+  it('ends the wait', async () => {
+    expect(await kindsOf(run('set', 'late', 'eventual', { convergenceTimeout: '300ms' }))).toEqual(['lost']);
+  });
+
+  it('restarts while the system catches up, and blames no system that still does', async () => {
+    expect((await run('set', 'trickling', 'eventual', { convergenceTimeout: '8s' })).valid).toBe(true);
+    const { valid, summary } = await run('set', 'trickling', 'eventual', { convergenceTimeout: '1s' });
+    expect(valid).toBe('unknown');
+    expect(summary).toContain('still catching up');
+  });
+
+  it('is refused by a workload that would ignore it', async () => {
+    await expect(run('register', 'prompt', undefined, { convergenceTimeout: '1s' })).rejects.toThrow(
+      '--convergence-timeout does not apply to the workload register',
+    );
+  });
+});
