@@ -49,6 +49,11 @@ export class UsageError extends ChaosError {
   }
 }
 
+/** The run was ended without a verdict, because the tested code did not yield, ran out of memory or exited. The exit status is 2. */
+export class AbortedError extends ChaosError {
+  override readonly name = 'AbortedError';
+}
+
 /** Converts any thrown value to a ChaosError. System errors keep their code, such as `ENOSPC`. */
 export function asChaosError(thrown: unknown, context: string): ChaosError {
   if (thrown instanceof ChaosError) return thrown;

@@ -50,3 +50,6 @@ class Signal {
     return () => this.#listeners.delete(listener);
   }
 }
+
+/** The signals that ask the command line to stop. */
+export const endingSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;

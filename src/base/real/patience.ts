@@ -34,7 +34,7 @@ export function patientTimeout(timeoutMs: number, expire: () => void, slowdown =
 }
 
 /** The one-minute load average per CPU, clamped to the range from 1 to 10. */
-function slowdownByLoad(): number {
+export function slowdownByLoad(): number {
   const [processes = 0] = loadavg();
   return Math.min(mostPatience, Math.max(1, processes / availableParallelism()));
 }
