@@ -2,7 +2,9 @@ import { EventEmitter } from 'node:events';
 import type fs from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
 import os from 'node:os';
+import perfHooks from 'node:perf_hooks';
 import { fileURLToPath } from 'node:url';
+import v8 from 'node:v8';
 import { hostedModule } from './confined-process.ts';
 import { hostedDns } from './dns.ts';
 import { homeOf, hostedFiles } from './files.ts';
@@ -14,24 +16,21 @@ import { NotSimulated, refusedModule, refuseOthers } from './not-simulated.ts';
 import { type ModuleExports, replacedModule } from './replaced-module.ts';
 import type { HostedTimers } from './timers.ts';
 import { type HostedTls, hostedHttps, hostedTls } from './tls.ts';
+import { hostedVm } from './vm.ts';
 import { hostedZlib } from './zlib.ts';
 
 /** Built-in Node modules that only perform computation. Simulated programs use them unmodified. */
 const harmless = new Set([
   ...['assert', 'assert/strict', 'async_hooks', 'buffer', 'constants', 'diagnostics_channel', 'events', 'path'],
   ...['path/posix', 'path/win32', 'punycode', 'querystring', 'readline', 'readline/promises', 'stream'],
-  ...['stream/consumers', 'stream/promises', 'stream/web', 'string_decoder', 'sys', 'tty', 'url', 'util', 'util/types'],
-  'vm',
+  ...['stream/consumers', 'stream/promises', 'stream/web', 'string_decoder', 'sys', 'url', 'util', 'util/types'],
+  ...['_stream_duplex', '_stream_passthrough', '_stream_readable', '_stream_transform', '_stream_writable'],
 ]);
 
 /** The functions that simulated programs may call in otherwise unsupported Node modules. All other functions in these modules throw. */
 const allowedFunctions: Readonly<Record<string, readonly string[]>> = {
   worker_threads: ['getEnvironmentData', 'setEnvironmentData', 'markAsUncloneable', 'markAsUntransferable'],
   inspector: ['url'],
-  v8: [
-    ...['serialize', 'deserialize', 'Serializer', 'Deserializer', 'DefaultSerializer', 'DefaultDeserializer'],
-    ...['getHeapStatistics', 'getHeapSpaceStatistics', 'getHeapCodeStatistics', 'cachedDataVersionTag'],
-  ],
 };
 
 const nodeRequire = createRequire(import.meta.url);
@@ -69,12 +68,20 @@ export function hostedBuiltins(hosted: HostedProcess, parts: Parts): (name: stri
       ),
     net: () => net().module,
     os: () => hostedSystem(hosted, process),
-    perf_hooks: () => replacedModule(nodeRequire('node:perf_hooks'), { performance: hosted.globals?.performance }),
+    perf_hooks: () =>
+      replacedModule(perfHooks, {
+        performance: hosted.globals?.performance,
+        monitorEventLoopDelay: () =>
+          Object.assign(perfHooks.createHistogram(), { enable: () => true, disable: () => true }),
+      }),
     process: () => process,
     sqlite: () => refusedModule('sqlite', nodeRequire('node:sqlite')),
     timers: () => timers,
     'timers/promises': () => timers.promises,
     tls: () => tls().module,
+    tty: () => refusedModule('tty', nodeRequire('node:tty'), [], { isatty: () => false }),
+    v8: hostedV8,
+    vm: hostedVm,
     zlib: () => hostedZlib(hosted),
   };
   let madeNet: ReturnType<typeof hostedNet> | null = null;
@@ -109,6 +116,26 @@ function hostedCluster(): object {
   return own;
 }
 
+/** Creates `node:v8` with fixed heap statistics. */
+function hostedV8(): ModuleExports {
+  const zeros = (real: object) => Object.fromEntries(Object.keys(real).map((name) => [name, 0]));
+  const heap = { total_heap_size: 30e6, used_heap_size: 20e6, total_available_size: 2e9, heap_size_limit: 2e9 };
+  const allowed = [
+    'serialize',
+    'deserialize',
+    'Serializer',
+    'Deserializer',
+    'DefaultSerializer',
+    'DefaultDeserializer',
+    'cachedDataVersionTag',
+  ];
+  return refusedModule('v8', v8, allowed, {
+    getHeapStatistics: () => ({ ...zeros(v8.getHeapStatistics()), ...heap }),
+    getHeapCodeStatistics: () => zeros(v8.getHeapCodeStatistics()),
+    getHeapSpaceStatistics: () => [],
+  });
+}
+
 /** Creates `node:os` for a simulated program. It reports fixed CPU and memory values. */
 function hostedSystem({ name, addresses }: HostedProcess, process: NodeJS.Process): ModuleExports {
   const address = addresses.ownAddress;
@@ -126,5 +153,9 @@ function hostedSystem({ name, addresses }: HostedProcess, process: NodeJS.Proces
     totalmem: () => 4e9,
     freemem: () => 2e9,
     uptime: () => 1e5,
+    release: () => '6.1.0',
+    version: () => '#1 SMP',
+    getPriority: () => 0,
+    setPriority: () => undefined,
   });
 }

@@ -38,7 +38,14 @@ export function confineProcess(hosted: HostedProcess, own: NodeJS.Process, built
     constrainedMemory: () => 4e9,
     availableMemory: () => 2e9,
     openStdin: () => own.stdin,
-    report: refusedModule('process.report', process.report, ['getReport']),
+    // Packages read the report to find out which C library the machine has.
+    report: refusedModule('process.report', process.report, [], {
+      getReport: () => ({
+        header: { glibcVersionRuntime: '2.36' },
+        sharedObjects: [],
+        environmentVariables: { ...own.env },
+      }),
+    }),
   };
   // These properties exist only in a process forked by another Node.js process. The harness may be such a process, but a simulated program is not.
   for (const name of ['send', 'disconnect', 'connected', 'channel', '_channel']) replaced[name] = undefined;

@@ -1,14 +1,20 @@
 import { IncomingMessage, OutgoingMessage } from 'node:http';
 import { Socket } from 'node:net';
+import process from 'node:process';
 import type { Clock } from '../base/clock.ts';
 import type { EventLoop } from '../base/event-loop.ts';
 import type { Random } from '../base/random.ts';
+import { callStack, isUserCode } from '../base/real/call-stack.ts';
+import { addNodeLocator, heartbeat } from '../base/real/watchdog.ts';
+import { takeOverLocale, useTimeZone } from './locale.ts';
 
 /** The events that Node emits for uncaught errors. */
 export type ErrorOrigin = 'uncaughtException' | 'unhandledRejection';
 
 /** The parts of a simulated process needed by the patched versions of Node's global functions. */
 interface Entered {
+  readonly name: string;
+  readonly variables: NodeJS.ProcessEnv;
   readonly machine: { readonly clock: Clock; readonly eventLoop: EventLoop };
   readonly random: Random;
   readonly globals: Readonly<Record<string, unknown>> | null;
@@ -33,6 +39,8 @@ let current: Entered | null = null;
  */
 export function enter(process: Entered, event: () => void): () => void {
   current = process;
+  heartbeat();
+  useTimeZone(process.variables);
   try {
     event();
   } catch (error) {
@@ -49,6 +57,18 @@ export function enter(process: Entered, event: () => void): () => void {
 /** Reports that the running program has called a function that is not simulated. */
 export function reportRefusal(error: Error): void {
   current?.refused(error);
+}
+
+/** Runs code of the harness, such as a compiler, in the middle of a simulated process's turn. */
+export function asHarness<Value>(call: () => Value): Value {
+  const entered = current;
+  current = null;
+  try {
+    return call();
+  } finally {
+    current = entered;
+    heartbeat();
+  }
 }
 
 /** Ends the turn of the current process. Code that runs from now on belongs to the harness. */
@@ -81,6 +101,8 @@ export function takeOver(): void {
   isTakenOver = true;
   takeOverErrors();
   takeOverGlobals();
+  takeOverRealm(globalThis);
+  addNodeLocator(() => current?.name);
   takeOverBlobs();
   if (Number.parseInt(process.versions.node, 10) <= 22) speedUpHttpMessages();
 }
@@ -125,9 +147,21 @@ function takeOverGlobals(): void {
       configurable: true,
     });
   }
+  for (const name of ['process', 'performance', 'crypto', 'MessageChannel', 'BroadcastChannel']) forwardGlobal(name);
   // These methods of the real `process` would touch the real machine. Redirect calls from a simulated program to that program's own versions.
   // `path.resolve` calls the real `process.cwd`.
-  for (const name of ['getBuiltinModule', 'binding', '_linkedBinding', 'dlopen', 'cwd', 'chdir', 'loadEnvFile']) {
+  for (const name of [
+    'getBuiltinModule',
+    'binding',
+    '_linkedBinding',
+    'dlopen',
+    'cwd',
+    'chdir',
+    'loadEnvFile',
+    'exit',
+    'reallyExit',
+    'abort',
+  ]) {
     const onReal = Reflect.get(process, name) as () => unknown;
     Reflect.set(process, name, (...values: readonly unknown[]): unknown => {
       const own = current?.globals?.['process'] as Record<string, () => unknown> | undefined;
@@ -142,8 +176,6 @@ function takeOverGlobals(): void {
     };
     Object.defineProperty(globalThis, name, { value: own, writable: true, configurable: true });
   }
-  dispatch(Date, 'now', () => current?.machine.clock.wallMs());
-  dispatch(Math, 'random', () => current?.random.fraction());
   dispatch(performance, 'now', () => (current === null ? undefined : current.machine.clock.nowNs() / 1e6));
   dispatch(AbortSignal, 'timeout', (delayMs) => current?.abortAfter(delayMs));
   // A simulated program must never open a real connection. This could happen if a system's clients use a database driver that was loaded outside the
@@ -157,6 +189,46 @@ function takeOverGlobals(): void {
       'a simulated program would reach the real network: give the path of the module that defines the system, so that its packages are loaded again',
     );
   });
+}
+
+/** Makes a global evaluate to the running program's version of it, except in code of the harness that continues in the program's turn. */
+function forwardGlobal(name: string): void {
+  let real: unknown = Reflect.get(globalThis, name);
+  const get = (): unknown =>
+    current?.globals != null && isUserCode(callStack(get, 1)[0]) ? current.globals[name] : real;
+  const set = (value: unknown): void => {
+    real = value;
+  };
+  Object.defineProperty(globalThis, name, { configurable: true, get, set });
+}
+
+/** Patches the clock, the randomness and the locale of a realm: the main one, or a context of `node:vm`. */
+export function takeOverRealm(realm: typeof globalThis): void {
+  // A context may have been given objects of the main realm, which are patched already.
+  const isOwn = (name: 'Date' | 'Math' | 'Intl' | 'Number' | 'String'): boolean =>
+    realm === globalThis || (realm[name] !== undefined && !(realm[name] instanceof Object));
+  if (isOwn('Math')) dispatch(realm.Math, 'random', () => current?.random.fraction());
+  if (!isOwn('Date')) return;
+  dispatch(realm.Date, 'now', () => current?.machine.clock.wallMs());
+  if (isOwn('Intl') && isOwn('Number') && isOwn('String')) takeOverLocale(realm, () => current);
+  Object.defineProperty(realm, 'Date', {
+    value: dateOf(realm.Date),
+    writable: true,
+    enumerable: false,
+    configurable: true,
+  });
+}
+
+/** Wraps a `Date` class so that it gets the current time from `Date.now`. Its instances are ordinary dates. */
+function dateOf(real: DateConstructor): DateConstructor {
+  const { now } = real;
+  const patched: DateConstructor = new Proxy(real, {
+    apply: () => new real(now()).toString(),
+    construct: (_, given, called) =>
+      Reflect.construct(real, given.length === 0 ? [now()] : given, called === patched ? real : called),
+  });
+  real.prototype.constructor = patched;
+  return patched;
 }
 
 /** Pauses virtual time while a program reads a `Blob`, because Node completes such reads in later event loop turns. */

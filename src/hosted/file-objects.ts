@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events';
 import fs from 'node:fs';
+import { nextTick } from 'node:process';
 import { createInterface } from 'node:readline';
 import type { FileStatus } from '../base/file-system.ts';
 import { NotSimulated } from './not-simulated.ts';
@@ -86,8 +87,8 @@ function answered<Value>(
 ): Promise<Value> | undefined {
   if (done === undefined) return compute();
   compute().then(
-    (value) => process.nextTick(done, null, value),
-    (error: unknown) => process.nextTick(done, error),
+    (value) => nextTick(done, null, value),
+    (error: unknown) => nextTick(done, error),
   );
   return undefined;
 }

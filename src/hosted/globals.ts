@@ -61,7 +61,6 @@ interface Parts {
 }
 
 export function hostedGlobals(hosted: HostedProcess, { process, timers, crypto, undici }: Parts): HostedGlobals {
-  const { clock } = hosted.machine;
   const { promises: _, ...timerFunctions } = timers;
   const own: Record<string, unknown> = Object.create(globalThis);
   const shown = new Proxy(own, {
@@ -83,7 +82,9 @@ export function hostedGlobals(hosted: HostedProcess, { process, timers, crypto, 
     process,
     global: shown,
     globalThis: shown,
-    Date: dateOf(() => clock.wallMs()),
+    Date: new Proxy(Date, {
+      get: (target, key) => (key === 'now' ? hosted.machine.clock.wallMs : Reflect.get(target, key)),
+    }),
     Math: Object.create(null, {
       ...Object.getOwnPropertyDescriptors(Math),
       random: { value: () => hosted.random.fraction(), writable: true, configurable: true },
@@ -125,20 +126,6 @@ function loadedLater(load: () => Constructor): Constructor {
   return later;
 }
 
-/**
- * A `Date` that gets the current time from `wallMs`. Its instances are ordinary dates, so `instanceof` works across programs and Node's built-in
- * modules.
- */
-function dateOf(wallMs: () => number): DateConstructor {
-  const hostedDate: DateConstructor = new Proxy(Date, {
-    apply: () => new Date(wallMs()).toString(),
-    construct: (target, given, called) =>
-      Reflect.construct(target, given.length === 0 ? [wallMs()] : given, called === hostedDate ? target : called),
-    get: (target, key) => (key === 'now' ? wallMs : Reflect.get(target, key)),
-  });
-  return hostedDate;
-}
-
 function performanceOf({ machine: { clock } }: HostedProcess): object {
   const originMs = clock.wallMs() - clock.nowNs() / 1e6;
   const nothing = { value: () => undefined };
@@ -150,6 +137,7 @@ function performanceOf({ machine: { clock } }: HostedProcess): object {
     clearMarks: nothing,
     clearMeasures: nothing,
     markResourceTiming: nothing,
+    eventLoopUtilization: { value: () => ({ idle: 0, active: 0, utilization: 0 }) },
     toJSON: { value: () => ({ timeOrigin: originMs }) },
   });
 }

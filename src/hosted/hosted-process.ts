@@ -8,6 +8,7 @@ import type { Sockets } from '../base/sockets.ts';
 import type { ClusterPlan } from '../system/definition.ts';
 import { type ErrorOrigin, enter, takeOver } from './current.ts';
 import { HostAddresses } from './host-addresses.ts';
+import { restoreTimeZone } from './locale.ts';
 
 /** How long a thread pool task takes, in milliseconds of virtual time. */
 const threadWorkMs = 0.05;
@@ -65,6 +66,8 @@ export class HostedProcess {
   /** The `AsyncLocalStorage` context for events that the program did not initiate, such as an incoming connection. */
   readonly scope = new AsyncResource('PROCESS');
   isDead = false;
+  /** A program's environment variables. They decide its time zone and locale. */
+  readonly variables: NodeJS.ProcessEnv = {};
   /** The working directory. File operations read it here, because programs may replace `process.cwd`, as graceful-fs does. */
   workingFolder = '/';
   /** The open connections, including TLS connections. */
@@ -109,6 +112,7 @@ export class HostedProcess {
     machine.eventLoop.enterBy((event) => enter(this, event));
     machine.eventLoop.onEnd(() => {
       this.isDead = true;
+      restoreTimeZone();
       // Close the HTTP parsers in a later turn of the real event loop, because the current event may still be using them.
       realImmediate(() => closeParsers(this.streams));
     });

@@ -1,5 +1,6 @@
 import http, { type ClientRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import type { Socket } from 'node:net';
+import { nextTick } from 'node:process';
 import { adoptingClass, callableClass } from './callable-class.ts';
 import { carrierOf } from './carriers.ts';
 import type { HostedProcess } from './hosted-process.ts';
@@ -136,11 +137,11 @@ class ReceivedRequest extends http.IncomingMessage {
 
   override push(part: unknown, encoding?: BufferEncoding): boolean {
     if (!this.#isFirst) {
-      process.nextTick(() => super.push(part, encoding));
+      nextTick(() => super.push(part, encoding));
       return true;
     }
     this.#isFirst = part === null;
-    process.nextTick(() => {
+    nextTick(() => {
       this.#isFirst = true;
     });
     return super.push(part, encoding);

@@ -1,6 +1,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import { EventEmitter } from 'node:events';
 import net, { type AddressInfo, isIP } from 'node:net';
+import { nextTick } from 'node:process';
 import type { Socket as KernelSocket } from '../base/sockets.ts';
 import { adoptingClass } from './callable-class.ts';
 import { isLoopback } from './host-addresses.ts';
@@ -64,7 +65,7 @@ export class HostedServer extends adoptingClass(EventEmitter) {
   }
 
   getConnections(done: (error: null, count: number) => void): this {
-    process.nextTick(done, null, this.#connections);
+    nextTick(done, null, this.#connections);
     return this;
   }
 
@@ -72,7 +73,7 @@ export class HostedServer extends adoptingClass(EventEmitter) {
     if (!this.listening) {
       const error = Object.assign(new Error('Server is not running.'), { code: 'ERR_SERVER_NOT_RUNNING' });
       if (done !== undefined) this.once('close', () => done(error));
-      process.nextTick(() => this.emit('close'));
+      nextTick(() => this.emit('close'));
       return this;
     }
     if (done !== undefined) this.once('close', done);
@@ -106,7 +107,7 @@ export class HostedServer extends adoptingClass(EventEmitter) {
     if (signal === undefined) return;
     const close = (): void => void this.close();
     if (signal.aborted) {
-      process.nextTick(close);
+      nextTick(close);
       return;
     }
     signal.addEventListener('abort', close, { once: true });
@@ -146,14 +147,14 @@ export class HostedServer extends adoptingClass(EventEmitter) {
     this.listening = true;
     if (this.#isReferenced) hosted.waitFor(this);
     hosted.listening(outcome.value.port);
-    process.nextTick(() => {
+    nextTick(() => {
       if (this.listening) this.emit('listening');
     });
   }
 
   #refuse(error: Error): void {
     this.#isStarting = false;
-    process.nextTick(() => this.emit('error', error));
+    nextTick(() => this.emit('error', error));
   }
 
   #accept(kernel: KernelSocket, socket: HostedSocket): void {
@@ -179,6 +180,6 @@ export class HostedServer extends adoptingClass(EventEmitter) {
   #closeIfUnused(): void {
     if (!this.#isClosing || this.#connections > 0) return;
     this.#isClosing = false;
-    process.nextTick(() => this.emit('close'));
+    nextTick(() => this.emit('close'));
   }
 }

@@ -1,5 +1,6 @@
 import { AsyncResource } from 'node:async_hooks';
 import net, { type AddressInfo, isIP, type TcpNetConnectOpts } from 'node:net';
+import { nextTick } from 'node:process';
 import { Duplex } from 'node:stream';
 import type { ChaosError } from '../base/errors.ts';
 import type { Socket as KernelSocket, SocketEvents } from '../base/sockets.ts';
@@ -172,13 +173,13 @@ export class HostedSocket extends adoptingClass(Duplex) {
     if (options.path) {
       const found = unixSockets.find(options.path);
       if (typeof found === 'string') this.#fail(found, 'connect', { address: options.path });
-      else process.nextTick(() => this.#connectTo('127.0.0.1', found));
+      else nextTick(() => this.#connectTo('127.0.0.1', found));
       return this;
     }
     const port = Number(options.port);
     const name = options.host || 'localhost';
     if (isIP(name) !== 0) {
-      process.nextTick(() => this.#connectTo(name, port));
+      nextTick(() => this.#connectTo(name, port));
       return this;
     }
     (options.lookup ?? lookup)(name, { all: false }, (error, found, family) => {
@@ -186,7 +187,7 @@ export class HostedSocket extends adoptingClass(Duplex) {
       const address = (first as AddressInfo | undefined)?.address ?? (found as string);
       this.emit('lookup', error, address, family, name);
       if (!this.connecting) return;
-      if (error) process.nextTick(() => this.destroy(error));
+      if (error) nextTick(() => this.destroy(error));
       else this.#connectTo(address, port);
     });
     return this;
@@ -285,7 +286,7 @@ export class HostedSocket extends adoptingClass(Duplex) {
   }
 
   #fail(code: string, call: string, details: CallDetails = {}): void {
-    process.nextTick(() => this.destroy(systemError(code, call, details)));
+    nextTick(() => this.destroy(systemError(code, call, details)));
   }
 
   #connectTo(address: string, port: number): void {
@@ -408,7 +409,7 @@ export class HostedSocket extends adoptingClass(Duplex) {
     this.write = (_: unknown, ...rest: readonly unknown[]): boolean => {
       const error = Object.assign(new Error('This socket has been ended by the other party'), { code: 'EPIPE' });
       const done = rest.at(-1);
-      if (typeof done === 'function') process.nextTick(done as Done, error);
+      if (typeof done === 'function') nextTick(done as Done, error);
       this.destroy(error);
       return false;
     };

@@ -1,6 +1,8 @@
+import { isAbsolute } from 'node:path';
 import { recognizeCopies } from '../base/errors.ts';
+import { callStack, isUserCode } from '../base/real/call-stack.ts';
 import { reportRefusal } from './current.ts';
-import { type ModuleExports, setOwn } from './replaced-module.ts';
+import { type ModuleExports, replacedModule, setOwn } from './replaced-module.ts';
 
 const sqliteRemedy =
   ', because it would use the real disk. Use the package node-sqlite3-wasm, which works on the simulated disk (docs/databases.md), or `--backend docker`';
@@ -17,7 +19,7 @@ export class NotSimulated extends Error {
 
   /** `what` is the function's name, such as `child_process.spawn`. The message includes the program's call site. */
   constructor(what: string) {
-    super(`${what} is not simulated${callerOf(new Error(what).stack)}${isSqlite(what) ? sqliteRemedy : ''}`);
+    super(`${what} is not simulated${callerOf()}${isSqlite(what) ? sqliteRemedy : ''}`);
   }
 
   static {
@@ -26,29 +28,30 @@ export class NotSimulated extends Error {
 }
 
 /** Formats the first stack frame that belongs to the program: ` (called at /srv/shop/server.js:12:3)`. */
-function callerOf(stack = ''): string {
-  const lines = stack.split('\n').filter((line) => line.startsWith('    at '));
-  const line = lines.find((each) => !each.includes(import.meta.dirname) && !/\(?node:/.test(each));
-  const place = /\(?((?:file:\/\/)?\/[^()]+:\d+:\d+)\)?$/.exec(line ?? '')?.[1];
-  return place === undefined ? '' : ` (called at ${place})`;
+function callerOf(): string {
+  const location = callStack(callerOf, 20).find((each) => isAbsolute(each) && isUserCode(each));
+  return location === undefined ? '' : ` (called at ${location})`;
 }
 
 /**
- * Wraps a built-in Node module so that its functions and classes throw when called, except for those named in `allowed`. Loading the module and
+ * Wraps a built-in Node module so that its functions and classes throw when called, except for those named in `allowed` or replaced in `own`. Loading the module and
  * reading its constants still work, because many packages do that just to detect their environment.
  */
-export function refusedModule(name: string, module: object, allowed: readonly string[] = []): object {
-  return new Proxy(module, {
-    get: (target, key) => {
-      const value = Reflect.get(target, key);
-      if (typeof value !== 'function' || allowed.includes(String(key))) return value;
-      return refusedFunction(`${name}.${String(key)}`, value);
-    },
-  });
+export function refusedModule(
+  name: string,
+  module: object,
+  allowed: readonly string[] = [],
+  own: ModuleExports = {},
+): ModuleExports {
+  refuseOthers(own, module, name, new Set(allowed));
+  return replacedModule(module, own);
 }
 
-export function refusedFunction(what: string, value: object = () => undefined): object {
-  return new Proxy(value, { apply: () => refuse(what), construct: () => refuse(what) });
+/** The stub shares nothing with the real function, whose prototype and `util.promisify.custom` would lead to the real machine. */
+export function refusedFunction(what: string): object {
+  return function refused(): never {
+    return refuse(what);
+  };
 }
 
 /** Throws `NotSimulated`, and reports the refusal to the harness in case the program catches the error. */
@@ -63,6 +66,6 @@ export function refuseOthers(own: ModuleExports, real: object, prefix: string, h
   for (const name of Object.getOwnPropertyNames(real)) {
     if (Object.hasOwn(own, name) || harmless.has(name)) continue;
     const value = (real as ModuleExports)[name];
-    if (typeof value === 'function') setOwn(own, name, refusedFunction(`${prefix}.${name}`, value));
+    if (typeof value === 'function') setOwn(own, name, refusedFunction(`${prefix}.${name}`));
   }
 }

@@ -2,13 +2,15 @@ import { EventEmitter } from 'node:events';
 import { constants } from 'node:os';
 import { Readable, Writable } from 'node:stream';
 import { ProcessEnded } from '../base/event-loop.ts';
+import { moduleEnvironment } from '../system/module-environment.ts';
 import type { HostedProcess } from './hosted-process.ts';
+import { useTimeZone } from './locale.ts';
 
 /** A program's startup parameters. */
 export interface ProgramStart {
   /** How many times the node has been started, including this time. */
   readonly start: number;
-  readonly environment: Readonly<Record<string, string>>;
+  readonly environment: Readonly<Record<string, string>> | null;
   readonly arguments: readonly string[];
 }
 
@@ -29,14 +31,12 @@ export function processObject(hosted: HostedProcess, started: ProgramStart): Nod
   };
   const ownPid = 100 + started.start;
   const own: Record<string, unknown> = {
-    env: environmentOf({
-      ...{ PATH: '/usr/local/bin:/usr/bin:/bin', HOME: '/root', HOSTNAME: hosted.name },
-      ...started.environment,
-    }),
+    env: started.environment === null ? moduleEnvironment() : environmentOf(hosted, started.environment),
     argv: ['/usr/local/bin/node', ...started.arguments],
     argv0: 'node',
     execArgv: [],
     execPath: '/usr/local/bin/node',
+    mainModule: undefined,
     title: 'node',
     pid: ownPid,
     ppid: 1,
@@ -96,8 +96,15 @@ function highResolutionTime(nowNs: () => number) {
 }
 
 /** Creates `process.env`, which coerces all values to strings. */
-function environmentOf(variables: Readonly<Record<string, string>>): NodeJS.ProcessEnv {
-  return new Proxy({ ...variables }, { set: (target, name, value) => Reflect.set(target, name, String(value)) });
+function environmentOf({ name, variables }: HostedProcess, given: Readonly<Record<string, string>>): NodeJS.ProcessEnv {
+  Object.assign(variables, { PATH: '/usr/local/bin:/usr/bin:/bin', HOME: '/root', HOSTNAME: name }, given);
+  return new Proxy(variables, {
+    set: (_, key, value) => {
+      Reflect.set(variables, key, String(value));
+      if (key === 'TZ') useTimeZone(variables);
+      return true;
+    },
+  });
 }
 
 /** The program's stdout or stderr. Output goes to the node's log. */

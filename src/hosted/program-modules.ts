@@ -3,6 +3,7 @@ import { basename, dirname, sep } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { entryOf } from '../base/multimap.ts';
 import { builtFolder } from '../base/real/package-folder.ts';
+import { asHarness } from './current.ts';
 import { globalNames, type HostedGlobals } from './globals.ts';
 import { isSqlite, NotSimulated, refuse } from './not-simulated.ts';
 import { programCode, programJson, programSource } from './program-source.ts';
@@ -161,7 +162,7 @@ export class ProgramModules {
   }
 
   #resolve(id: string, importer: string): string {
-    return entryOf(factsOf(importer).imported, id, () => fileOf(id, importer));
+    return entryOf(factsOf(importer).imported, id, () => asHarness(() => fileOf(id, importer)));
   }
 
   #load(file: string, parent: ProgramModule | null): unknown {
@@ -213,14 +214,14 @@ export class ProgramModules {
   #runCode(module: ProgramModule, require: NodeJS.Require, mustBeSync: boolean): unknown {
     const { filename, path, exports } = module;
     const { globals, reached } = this.#options;
-    const isWatched = reached !== null && factsOf(filename).isOwn;
-    const codeWith = programCode(filename, { mustBeSync, isWatched });
+    // The code is instrumented even if nobody needs coverage, so that a single run executes the same code as a run of a swarm.
+    const codeWith = programCode(filename, { mustBeSync, isWatched: factsOf(filename).isOwn });
     const code = codeWith(...globalNames.map((name) => globals[name]));
     const reported = new Set<number>();
     const report = (line: number): void => {
-      if (reported.has(line)) return;
+      if (reached === null || reported.has(line)) return;
       reported.add(line);
-      reached?.(`${basename(filename)}:${line}`);
+      reached(`${basename(filename)}:${line}`);
     };
     const importOther = (id: string): Promise<unknown> => this.import(id, filename);
     const resolveOther = (id: string): string => pathToFileURL(this.#resolve(id, filename)).href;

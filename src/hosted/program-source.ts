@@ -1,7 +1,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { Script } from 'node:vm';
+import { compileFunction, Script } from 'node:vm';
 import { entryOf } from '../base/multimap.ts';
+import { asHarness } from './current.ts';
 import { globalNames } from './globals.ts';
 import { translatedCode } from './translated-code.ts';
 
@@ -53,7 +54,7 @@ export function programSource(file: string): ProgramSource {
 
 export function programCode(file: string, kind: CodeKind): ProgramCode {
   const ofKind = entryOf(codes, 2 * Number(kind.mustBeSync) + Number(kind.isWatched), () => new Map());
-  return entryOf(ofKind, file, () => compile(file, kind));
+  return entryOf(ofKind, file, () => asHarness(() => compile(file, kind)));
 }
 
 const jsonMakers = new Map<string, () => unknown>();
@@ -75,27 +76,41 @@ export function programJson(file: string): unknown {
 /** Detects an ES module by its syntax. Node does the same when a package does not declare its module type. */
 const usesModuleSyntax = /^\s*(import|export)(\s+\w|\s*[{*'"])/m;
 
-/**
- * Matches `import()` calls, which are rewritten because Node would load their modules outside the simulation. The pattern also matches inside
- * comments, where rewriting does no harm.
- */
-const dynamicImport = /(?<![.\w$])import\s*\(/g;
+/** Matches each `import()` call, but also methods, strings and comments that look like one. */
+const possibleImport = /(?<![\w$\\])import(?=\s*(\(|\/[*/]))/g;
 
-/**
- * Matches text that ends inside the arguments of `eval(` or `Function(`. Applied to the text before an `import(`, it detects cases such as
- * `new Function('name', 'return import(name)')`.
- */
-const beforeCodeInText = /\b(Function|eval)\s*\([^()]*$/;
-
-/**
- * Rewrites the `import()` calls in strings passed to `eval` or `new Function`, so that they use the simulation's module loader. The transpiler has
- * already rewritten all other `import()` calls, but it does not look inside strings.
- */
-function withImportsInText(code: string): string {
-  return code.replace(dynamicImport, (call, at: number) =>
-    beforeCodeInText.test(code.slice(Math.max(0, at - 200), at)) ? 'jitiImport(' : call,
-  );
+function withImportsAt(code: string, offsets: readonly number[], replacement: string): string {
+  return code.replace(possibleImport, (word, _, offset: number) => (offsets.includes(offset) ? replacement : word));
 }
+
+/**
+ * Returns those of `offsets` at which a valid script calls `import()`. V8 decides that: a keyword must not contain an escape sequence, but a property
+ * name, a string or a comment may.
+ */
+function importCalls(code: string, offsets: readonly number[]): readonly number[] {
+  if (offsets.length === 0) return [];
+  try {
+    compileFunction(withImportsAt(code, offsets, '\\u0069mport'));
+    return [];
+  } catch {
+    if (offsets.length === 1) return offsets;
+    const half = offsets.length >> 1;
+    return [...importCalls(code, offsets.slice(0, half)), ...importCalls(code, offsets.slice(half))];
+  }
+}
+
+/** Matches code that ends inside a string argument of `eval` or `Function`, as in `new Function('name', 'return import(name)')`. */
+const beforeCodeInString = /\b(Function|eval)\s*\(\s*['"`][^()]*$/;
+
+/** Rewrites `import()` calls to use the simulation's module loader. In other modules than scripts the transpiler has done that, except for code in strings. */
+function withSimulatedImports(code: string, isScript: boolean): string {
+  const offsets = [...code.matchAll(possibleImport)].map(({ index }) => index);
+  const inStrings = offsets.filter((offset) => beforeCodeInString.test(code.slice(Math.max(0, offset - 200), offset)));
+  return withImportsAt(code, [...inStrings, ...(isScript ? importCalls(code, offsets) : [])], 'jitiImport');
+}
+
+/** Larger files are bundles, which would take the transpiler minutes to instrument. */
+const maxInstrumentedChars = 500_000;
 
 function readSource(file: string): ProgramSource {
   const text = readFileSync(file, 'utf8').replace(/^#!.*/, '');
@@ -116,12 +131,11 @@ function isTypeScript(file: string): boolean {
 function compile(filename: string, { mustBeSync, isWatched }: CodeKind): ProgramCode {
   const { text, hasNamespace, isAsync: mayWait } = programSource(filename);
   const isAsync = mayWait && !mustBeSync;
-  const code =
-    hasNamespace || isWatched
-      ? withImportsInText(
-          translatedCode({ source: text, filename, ts: isTypeScript(filename), async: isAsync }, isWatched),
-        )
-      : text.replace(dynamicImport, 'jitiImport(');
+  const isTranspiled = hasNamespace || (isWatched && text.length <= maxInstrumentedChars);
+  // The transpiler accepts more than Node does, such as `import` statements in CommonJS.
+  if (!hasNamespace && (isTranspiled || text.search(possibleImport) >= 0)) compileFunction(text, [], { filename });
+  const file = { source: text, filename, ts: isTypeScript(filename), async: isAsync, isScript: !hasNamespace };
+  const code = withSimulatedImports(isTranspiled ? translatedCode(file, isWatched) : text, !hasNamespace);
   const body = isAsync ? `return (async () => {${code}\n})()` : code;
   const head = `(function (${globalNames.join(', ')}) { return function (${moduleParameters.join(', ')}) {`;
   // The negative offset compensates for the wrapper prefix, so errors report the correct columns.

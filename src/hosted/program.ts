@@ -17,7 +17,8 @@ const undiciFile = createRequire(import.meta.url).resolve('undici');
 export interface ProgramOptions {
   /** The path to the program, or to a module whose functions the harness calls. */
   readonly file: string;
-  readonly environment: Readonly<Record<string, string>>;
+  /** Null for a system's module, which sees the variables of the harness. */
+  readonly environment: Readonly<Record<string, string>> | null;
   readonly arguments: readonly string[];
   /** How many times the node has been started, including this time. */
   readonly start: number;

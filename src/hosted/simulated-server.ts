@@ -1,4 +1,5 @@
 import type { Server } from 'node:net';
+import { nextTick } from 'node:process';
 import { adoptingClass } from './callable-class.ts';
 import type { HostedNet } from './net.ts';
 import type { HostedServer } from './net-server.ts';
@@ -74,7 +75,7 @@ export function simulatedServer<Made extends Server>(
     }
 
     override getConnections(done: (error: Error | null, count: number) => void): this {
-      if (this.#inner === null) process.nextTick(done, null, 0);
+      if (this.#inner === null) nextTick(done, null, 0);
       else this.#inner.getConnections(done);
       return this;
     }

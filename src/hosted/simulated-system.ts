@@ -90,7 +90,7 @@ async function loadedOn(machine: SimulatedMachine, definition: SystemDefinition,
   const file = module?.file ?? process.argv[1] ?? process.cwd();
   const given = module?.ownModules;
   const { start } = machine;
-  const program = new Program(machine, { file, start, arguments: [], environment: {}, ...(given && { given }) });
+  const program = new Program(machine, { file, start, arguments: [], environment: null, ...(given && { given }) });
   const own = module === null ? definition : ((await program.run()) as { readonly default: SystemDefinition }).default;
   return { program, own };
 }

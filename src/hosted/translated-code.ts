@@ -16,17 +16,19 @@ interface Untranslated {
   readonly ts: boolean;
   /** Whether the code may use top-level `await`. */
   readonly async: boolean;
+  /** Whether the source is plain CommonJS, which must not be put into strict mode. */
+  readonly isScript: boolean;
 }
 
 /**
- * Translates a file to CommonJS. If `isWatched` is set, the code is instrumented to report the line number of each block it executes.
+ * Translates a file to CommonJS. If `isWatched` is set, the code is instrumented to report the line number of each block it executes. Throws a SyntaxError if the file cannot be parsed.
  *
  * Translation can take seconds, and every thread of every search needs the same output, so results are cached in a directory shared by all of the
  * user's processes.
  */
 export function translatedCode(file: Untranslated, isWatched: boolean): string {
-  const translate = (): string =>
-    translator.transform({ ...file, ...(isWatched ? { babel: { plugins: [watchBlocks] } } : {}) });
+  const babel = { plugins: isWatched ? [watchBlocks] : [], ...(file.isScript && { sourceType: 'script' }) };
+  const translate = (): string => requireParsed(translator.transform({ ...file, babel }), file.filename);
   const folder = translationFolder();
   if (folder === null) return translate();
   const name = createHash('sha256').update(JSON.stringify([translatorVersion(), file, isWatched]));
@@ -42,6 +44,14 @@ export function translatedCode(file: Untranslated, isWatched: boolean): string {
     }
     return code;
   }
+}
+
+/** jiti does not throw for a syntax error. It returns a module that exports the error. */
+function requireParsed(code: string, filename: string): string {
+  const [, json] = /^exports\.__JITI_ERROR__ = (\{.*)$/s.exec(code) ?? [];
+  if (json === undefined) return code;
+  const { message, line, column } = JSON.parse(json) as { message: string; line: number; column: number };
+  throw new SyntaxError(`${message.trim()} (${filename}:${line}:${column + 1})`);
 }
 
 let version: string | null = null;
@@ -72,7 +82,7 @@ export function translationFolder(): string | null {
 
 /** The parts of Babel that `watchBlocks` uses. */
 interface Babel {
-  readonly types: Readonly<Record<string, (...given: readonly unknown[]) => object>>;
+  readonly template: { readonly statement: { ast(code: string): object } };
 }
 
 interface BlockPath {
@@ -80,10 +90,10 @@ interface BlockPath {
 }
 
 /** A Babel plugin that instruments each block to report its line number on entry. */
-function watchBlocks({ types }: Babel): object {
-  const { expressionStatement, callExpression, identifier, numericLiteral } = types;
+function watchBlocks({ template }: Babel): object {
+  // A program may evaluate a function's source elsewhere, where the name is not defined.
   const report = (line: number) =>
-    expressionStatement?.(callExpression?.(identifier?.('raftChaosReached'), [numericLiteral?.(line)]));
+    template.statement.ast(`typeof raftChaosReached === "function" && raftChaosReached(${line});`);
   return {
     visitor: {
       BlockStatement: ({ node: { loc, body } }: BlockPath) => {
