@@ -1,7 +1,8 @@
 import { ChaosError } from './base/errors.ts';
 import { visibleLines } from './base/shown-text.ts';
 import type { Anomaly, Validity } from './checker/verdict.ts';
-import type { ChaosOptions, ReportedRun } from './run-from-options.ts';
+import type { ChaosOutcome } from './run-chaos-worker.ts';
+import type { ChaosOptions } from './run-from-options.ts';
 
 export interface ChaosResult {
   /** Whether the system kept its promises, or `unknown` if that could not be determined. */
@@ -27,44 +28,36 @@ export interface ChaosResult {
 export async function runChaos(options: ChaosOptions = {}): Promise<ChaosResult> {
   const caller = callerOf(runChaos);
   try {
-    // Load the harness lazily, because test files that only define a system do not need it.
-    const { runFromOptions } = await import('./run-from-options.ts');
-    return resultOf(await runFromOptions(options));
+    return resultOf(await outcomeOf(options));
   } catch (thrown) {
     throw thrown instanceof ChaosError ? forTestRunners(thrown, caller) : thrown;
   }
 }
 
-function resultOf(run: ReportedRun): ChaosResult {
-  const { valid, summary, anomalies } = run.results;
-  const result = {
-    ...{ valid, summary, anomalies, report: run.report, seed: run.test.options.seed },
-    assertValid: () => {
-      if (valid === true) return;
-      const lines = valid === false ? brokenPromise(run) : [`The verdict is unknown. ${summary}`];
-      const error = new ChaosError(
-        valid === false ? 'invalid' : 'unknown',
-        [...lines, `Report: ${result.report}`].join('\n'),
-      );
-      throw forTestRunners(error, callerOf(result.assertValid));
-    },
-  };
-  return result;
+/** Runs in a subprocess if it can, so that the tested code cannot block or end the test runner. Definitions with functions cannot be sent there. */
+async function outcomeOf({ say = () => undefined, ...options }: ChaosOptions): Promise<ChaosOutcome> {
+  // Load the harness lazily, because test files that only define a system do not need it.
+  if (typeof options.system !== 'string' || typeof options.workload === 'object')
+    return (await import('./run-chaos-worker.ts')).default(options, say);
+  const { Subprocess } = await import('./base/real/subprocess.ts');
+  const subprocess = new Subprocess({ execArgv: [] });
+  try {
+    return await subprocess.call(new URL('./run-chaos-worker.js', import.meta.url), options, say);
+  } finally {
+    await subprocess.end();
+  }
 }
 
-/** Returns a failed run's summary with the anomaly on its own line, followed by the faults active at the time. */
-function brokenPromise({ results, operations }: ReportedRun): string[] {
-  const { summary, anomalies, faults } = results;
-  const anomaly = anomalies.find(({ sentence }) => summary.includes(sentence));
-  if (anomaly === undefined) return [summary];
-  const times = operations.filter(({ index }) => anomaly.operations.includes(index)).map(({ time }) => time);
-  const [from = 0, to = 0] = [times[0], times.at(-1)];
-  const meanwhile = faults
-    .filter(({ startTime, endTime = Infinity, effective }) => effective && startTime <= to && endTime >= from)
-    .map(({ nemesis, description }) => `${nemesis} ${description}`);
-  const [before = '', after = ''] = summary.split(anomaly.sentence);
-  const faultsInWords = meanwhile.length === 0 ? '' : `Faults meanwhile: ${[...new Set(meanwhile)].join('; ')}`;
-  return [before.trim(), anomaly.sentence, after.trim(), faultsInWords].filter((line) => line !== '');
+function resultOf({ explanation, ...outcome }: ChaosOutcome): ChaosResult {
+  const assertValid = (): void => {
+    if (outcome.valid === true) return;
+    const message = [...explanation, `Report: ${outcome.report}`].join('\n');
+    throw forTestRunners(
+      new ChaosError(outcome.valid === false ? 'invalid' : 'unknown', message),
+      callerOf(assertValid),
+    );
+  };
+  return { ...outcome, assertValid };
 }
 
 /**

@@ -1,33 +1,50 @@
 #!/usr/bin/env node
-import { asChaosError } from '../base/errors.ts';
-import { isOfDriver } from '../system/driver-errors.ts';
-import { failed, runCommandLine } from './program.ts';
-import { exitStatus } from './terminal.ts';
+import { url as debuggerUrl } from 'node:inspector';
+import { endingSignals } from '../base/interrupt.ts';
+import { Subprocess } from '../base/real/subprocess.ts';
+import { guardExit } from '../base/real/watchdog.ts';
 
-// A broken pipe is not an error: `head`, for example, stops reading early.
-for (const stream of [process.stdout, process.stderr]) {
-  stream.on('error', (error: NodeJS.ErrnoException) => {
-    if (error.code !== 'EPIPE') throw error;
-  });
+const args = process.argv.slice(2);
+const allowExit = guardExit();
+
+/** Exits explicitly, because a force-stopped run leaves pending promises behind. */
+function exit(status: number): never {
+  allowExit();
+  process.exit(status);
 }
 
-// Without the handler below, an uncaught error would make Node exit with status 1, which is reserved for "anomaly found". Exiting without cleanup is
-// safe, because a separate watchdog removes any leftover containers.
-const words = process.argv.slice(2);
-process.on('uncaughtException', (error) => {
-  if (!isOfDriver()) process.exit(failed(words, error));
-});
-
-// Exits when the parent process dies. `raft-chaos nightly` spawns this program once per run. If it is killed, its runs must stop too. Otherwise, they
-// could still be running when the user restarts it with `--resume`.
-const endAlone = (): never => process.exit(exitStatus.unknown);
-process.once('disconnect', endAlone);
+// Exits with status 2 when the parent process dies. `raft-chaos nightly` spawns this program once per run. If it is killed, its runs must stop too.
+// Otherwise, they could still be running when the user restarts it with `--resume`.
+process.once('disconnect', () => exit(2));
 // The parent may have died before the `disconnect` listener was registered.
-if (process.connected === false) endAlone();
+if (process.connected === false) exit(2);
 
-const status = await runCommandLine(words);
-// Exit explicitly, because a force-stopped run leaves pending promises behind.
-process.stdout.write('', (error) => {
-  const isLost = error != null && (error as NodeJS.ErrnoException).code !== 'EPIPE';
-  process.exit(isLost ? failed(words, asChaosError(error, 'the result cannot be printed')) : status);
-});
+/** Executes the command in a subprocess, so that this process can handle signals and report the outcome whatever the tested code does. */
+async function executeInSubprocess(): Promise<number> {
+  // The subprocess has its own process group, or it would receive Ctrl-C twice.
+  const subprocess = new Subprocess({ detached: true });
+  const { child } = subprocess;
+  for (const signal of endingSignals) {
+    process.on(signal, () => {
+      child.kill(signal);
+      subprocess.abortIfBlocked();
+    });
+  }
+  // Ctrl-Z suspends both. This process runs on after its own SIGSTOP once the shell resumes it.
+  process.on('SIGTSTP', () => {
+    if (child.pid === undefined) return;
+    for (const pid of [-child.pid, process.pid]) process.kill(pid, 'SIGSTOP');
+    process.kill(-child.pid, 'SIGCONT');
+  });
+  try {
+    return await subprocess.call<number>(new URL('./execute.js', import.meta.url), args);
+  } catch (error) {
+    return (await import('./program.ts')).failed(args, error);
+  } finally {
+    await subprocess.end();
+  }
+}
+
+// A debugger is attached to this process, so the code to debug must run here.
+const isIsolated = ['run', 'replay', 'shrink', 'crash-points'].includes(args[0] ?? '') && debuggerUrl() === undefined;
+exit(isIsolated ? await executeInSubprocess() : await (await import('./execute.ts')).default(args));

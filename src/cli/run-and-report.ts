@@ -1,5 +1,6 @@
 import { join, relative } from 'node:path';
 import { asChaosError, type ChaosError } from '../base/errors.ts';
+import { endingSignals } from '../base/interrupt.ts';
 import { shellWord } from '../base/shown-text.ts';
 import { effectInWords } from '../checker/faults.ts';
 import { established } from '../checker/judge.ts';
@@ -16,7 +17,7 @@ import {
   storedRun,
 } from '../controller/stored-run.ts';
 import { writeReport } from '../report/write-report.ts';
-import { endingSignals, exitStatusOf, inJson, servePort, statusOfRun, type Terminal } from './terminal.ts';
+import { exitStatusOf, inJson, servePort, statusOfRun, type Terminal } from './terminal.ts';
 
 export interface RunRequest extends Omit<StoredRunRequest, 'say' | 'progress'> {
   /** Whether the caller prints the verdict as JSON. */

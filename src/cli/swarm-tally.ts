@@ -30,7 +30,8 @@ export class SwarmTally {
 
   add(run: SwarmRun): void {
     this.#endMs = Date.now();
-    this.#statuses.push(run.valid === null ? exitStatus.failure : exitStatusOf(run.valid));
+    const withoutVerdict = run.abortCode === undefined ? exitStatus.failure : exitStatus.unknown;
+    this.#statuses.push(run.valid === null ? withoutVerdict : exitStatusOf(run.valid));
     if (run.valid !== true) this.notValid.push(run);
     if (run.fairWindows > 0) this.#demanding++;
     this.#virtualNs += run.virtualNs;

@@ -114,7 +114,8 @@ async function keepNotValid(
   const interrupt = new Interrupt();
   swarmInterrupt.onForce(() => interrupt.force());
   if (!swarmInterrupt.requested) swarmInterrupt.onRequest(() => interrupt.request());
-  const worstFirst = examples([...notValid.filter(isFailure), ...notValid.filter((run) => !isFailure(run))]);
+  const repeatable = notValid.filter(({ abortCode }) => abortCode === undefined);
+  const worstFirst = examples([...repeatable.filter(isFailure), ...repeatable.filter((run) => !isFailure(run))]);
   const kept: Kept[] = [];
   for (const run of worstFirst.slice(0, swarmInterrupt.requested ? 1 : undefined)) {
     if (interrupt.requested) break;
@@ -155,12 +156,21 @@ function surpriseOf({ valid, summary, historySha256, options }: SwarmRun, again:
   return new ChaosError('not-the-same', `the run of seed ${options.seed} ${how}`);
 }
 
-function printRun(terminal: Terminal, { valid, summary, anomalies, options }: SwarmRun): void {
-  terminal.printVerdict(valid, `seed ${options.seed}: ${summary}`);
+function printRun(terminal: Terminal, { valid, abortCode, summary, anomalies, options }: SwarmRun): void {
+  terminal.printVerdict(abortCode === undefined ? valid : 'unknown', `seed ${options.seed}: ${summary}`);
   for (const { kind, sentence } of anomalies) terminal.print(`  ${kind}: ${sentence}`);
   terminal.print(`  again: ${commandOf(options)}`);
 }
 
-function inJson({ options, valid, summary, anomalies, historySha256 }: SwarmRun) {
-  return { seed: options.seed, valid, summary, anomalies, historySha256, options, command: commandOf(options) };
+function inJson({ options, valid, abortCode, summary, anomalies, historySha256 }: SwarmRun) {
+  return {
+    seed: options.seed,
+    valid,
+    abortCode,
+    summary,
+    anomalies,
+    historySha256,
+    options,
+    command: commandOf(options),
+  };
 }

@@ -1,6 +1,6 @@
 import { stripVTControlCharacters, styleText } from 'node:util';
-import { type ChaosError, UsageError } from '../base/errors.ts';
-import { Interrupt } from '../base/interrupt.ts';
+import { AbortedError, type ChaosError, UsageError } from '../base/errors.ts';
+import { endingSignals, Interrupt } from '../base/interrupt.ts';
 import type { LoopbackServer } from '../base/real/loopback-server.ts';
 import { visible, visibleLines } from '../base/shown-text.ts';
 import type { Validity } from '../checker/verdict.ts';
@@ -129,8 +129,6 @@ function coloured(): boolean {
   return process.stdout.isTTY === true;
 }
 
-export const endingSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
-
 /** Runs `work`. The first Ctrl-C prints `firstWords` and requests a graceful stop. The second forces an immediate stop. */
 export async function interruptibly<T>(
   terminal: Terminal,
@@ -182,7 +180,7 @@ export function exitStatusOf(valid: Validity): number {
  */
 function statusOfError(error: ChaosError): number {
   if (error instanceof UsageError) return exitStatus.usage;
-  return isStop(error) ? exitStatus.unknown : exitStatus.failure;
+  return isStop(error) || error instanceof AbortedError ? exitStatus.unknown : exitStatus.failure;
 }
 
 /** Returns the exit status for a run that produced results. An anomaly takes precedence over a harness failure. */

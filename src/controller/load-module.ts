@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { asChaosError, UsageError } from '../base/errors.ts';
+import { withWatchdog } from '../base/real/watchdog.ts';
 
 /** This package's modules, keyed by import specifier and by file. User modules receive these instances instead of loading their own copies. */
 export async function ownModules(): Promise<ReadonlyMap<string, object>> {
@@ -30,7 +31,7 @@ export async function loadModule(option: string, path: string): Promise<unknown>
   const loader = createJiti(file, { fsCache, virtualModules: Object.fromEntries(await ownModules()) });
   let loaded: object;
   try {
-    loaded = await loader.import<object>(file);
+    loaded = await withWatchdog(() => loader.import<object>(file));
   } catch (thrown) {
     if (thrown instanceof UsageError) throw thrown;
     throw new UsageError(

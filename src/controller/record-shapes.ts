@@ -30,6 +30,7 @@ const testRecord: FieldChecks = {
   versions: isRecordOf(isText),
   cluster: isRecord,
   traceOffsetsNs: isRecordOf(isNumber),
+  environment: isOptional(isRecordOf((value) => value === true || isNullOr(isText)(value))),
   noReturn: isOptional(isRecordWith({ after: isContinuations, before: isNullOr(isContinuations) })),
 };
 

@@ -18,6 +18,7 @@ import { shellWord } from '../base/shown-text.ts';
 import type { Results } from '../checker/verdict.ts';
 import { parseJson, withoutBigints } from '../history/json.ts';
 import { type ReadFile, readHistory } from '../history/read-file.ts';
+import type { StoredEnvironment } from '../system/module-environment.ts';
 import type { RunOptions } from './options.ts';
 import { wrongInResults, wrongInTestRecord } from './record-shapes.ts';
 import { commandOf } from './run-command.ts';
@@ -50,6 +51,8 @@ export interface TestRecord {
   readonly traceOffsetsNs: Readonly<Record<string, number>>;
   /** The time in the run after which its failure was all but inevitable. Only present for some runs that were produced by shrinking a failed run. */
   readonly noReturn?: NoReturn;
+  /** The environment variables that the module of a simulated system has read. */
+  readonly environment?: StoredEnvironment;
   /** How the run ended. Absent if the controller died before the run finished. */
   readonly ending?: RunEnding;
 }

@@ -12,6 +12,7 @@ import type { PlannedFault } from '../nemesis/plan.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import type { OperationAsked } from './clients.ts';
 import { convergenceTimeoutMsOf, maxConvergenceTimeouts } from './convergence.ts';
+import { driveRun } from './drive.ts';
 import { judgeRun } from './judge-run.ts';
 import type { RunOptions } from './options.ts';
 import { testedSystem } from './own-system.ts';
@@ -104,7 +105,9 @@ export async function simulateUnjudged(
   const sink = { append: (line: string) => void hash.update(line), close: () => {} };
   let writer: HistoryWriter | null = null;
   try {
-    await cluster.drive(
+    await driveRun(
+      cluster,
+      options,
       clock.promise<void>((resolve, reject) => {
         executeRun({
           options,

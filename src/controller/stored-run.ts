@@ -13,9 +13,11 @@ import type { PlannedFault } from '../nemesis/plan.ts';
 import { kindNamed } from '../nemesis/spec.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import { withDriverErrors } from '../system/driver-errors.ts';
+import { recordedEnvironment } from '../system/module-environment.ts';
 import type { SystemObserver } from '../system/observer.ts';
 import { createCluster } from './backend.ts';
 import { recordBrokenRules } from './checked-traces.ts';
+import { driveRun } from './drive.ts';
 import { stopped, withFailure } from './harness-failure.ts';
 import { judgeRun, stoppedEarly } from './judge-run.ts';
 import type { RunOptions } from './options.ts';
@@ -102,7 +104,9 @@ export async function storedRun(request: StoredRunRequest): Promise<StoredRun> {
   let failure: unknown = null;
   try {
     await Promise.race([
-      cluster.drive(
+      driveRun(
+        cluster,
+        options,
         executeRun({
           options,
           ...(request.plan === undefined ? {} : { plan: request.plan }),
@@ -136,7 +140,11 @@ export async function storedRun(request: StoredRunRequest): Promise<StoredRun> {
   const results = failed === null ? judged : withFailure(judged, failed);
   const { detached, failure: lateFailure } = canKeep ? await keptUnlessValid(cluster, results) : removed;
   const historySha256 = recorder.historySha256();
-  const test: TestRecord = { ...recorder.test, ending: { historySha256, interrupted: interrupt.requested } };
+  const test: TestRecord = {
+    ...recorder.test,
+    ...environmentOf(options),
+    ending: { historySha256, interrupted: interrupt.requested },
+  };
   const { observer } = request.system ?? {};
   const run = { folder, detached, test, results, operations, observer, historySha256, failure: failed };
   try {
@@ -234,6 +242,10 @@ function testName(options: RunOptions): string {
   return [options.system, options.workload, ...nemeses, ...(options.bug === null ? [] : [options.bug])].join('-');
 }
 
+function environmentOf({ backend, foreign }: RunOptions): Pick<TestRecord, 'environment'> {
+  return backend === 'sim' && foreign !== null ? { environment: recordedEnvironment() } : {};
+}
+
 const mostDriverErrors = 1000;
 
 /** Writes a run's history and reports its progress. */
@@ -291,7 +303,13 @@ class Recorder {
   }
 
   begin({ facts, originNs, traceOffsetsNs }: RunStart): void {
-    this.test = { ...this.test, startedAt: new Date().toISOString(), cluster: facts, traceOffsetsNs };
+    this.test = {
+      ...this.test,
+      ...environmentOf(this.#request.options),
+      startedAt: new Date().toISOString(),
+      cluster: facts,
+      traceOffsetsNs,
+    };
     writeRunJson(this.#folder, runFiles.test, this.test);
     if (this.#request.isReplay !== true) pointLatest(this.#folder);
     this.#originNs = originNs;

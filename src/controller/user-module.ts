@@ -6,6 +6,7 @@ import { addNemesis } from '../nemesis/spec.ts';
 import { nemesesOf } from '../nemesis/written-schedule.ts';
 import { defineSystem, requireImage } from '../system/define-system.ts';
 import { canBeSimulated, type Dependency, dependenciesOf, type SystemDefinition } from '../system/definition.ts';
+import { recordEnvironment, restoreEnvironment, type StoredEnvironment } from '../system/module-environment.ts';
 import { defineWorkload } from '../workload/define-workload.ts';
 import type { Workload } from '../workload/workload.ts';
 import { addWorkload } from '../workload/workloads.ts';
@@ -14,6 +15,7 @@ import type { LoadedSystem } from './options.ts';
 
 /** Loads a system from a user's module, which must contain `export default defineSystem({ ... })`. */
 export async function loadSystem(path: string): Promise<LoadedSystem> {
+  recordEnvironment();
   return preparedSystem((await loadModule('--system', path)) as SystemDefinition, path, resolve(path));
 }
 
@@ -94,18 +96,26 @@ export async function loadWorkload(path: string): Promise<string> {
   return workload.name;
 }
 
-/** The paths to the user modules that a run needs. Each thread must load them separately. */
+/** The paths to the user modules that a run needs. Each process must load them separately. */
 export interface UserModules {
   readonly system: string | null;
   readonly workload: string | null;
   readonly nemeses: readonly string[];
+  /** The environment variables of the stored run that is being repeated. */
+  readonly environment?: StoredEnvironment | undefined;
 }
 
 /**
- * Loads the user modules into a newly started thread. Resolves to the definition of the system under test, or to undefined for the built-in Raft
+ * Loads the user modules into a newly started process. Resolves to the definition of the system under test, or to undefined for the built-in Raft
  * node.
  */
-export async function loadModules({ system, workload, nemeses }: UserModules): Promise<SystemDefinition | undefined> {
+export async function loadModules({
+  system,
+  workload,
+  nemeses,
+  environment = {},
+}: UserModules): Promise<SystemDefinition | undefined> {
+  restoreEnvironment(environment);
   if (workload !== null) await loadWorkload(workload);
   for (const path of nemeses) await loadNemeses(path, '');
   return system === null ? undefined : (await loadSystem(system)).definition;

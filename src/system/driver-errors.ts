@@ -1,4 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { addNodeLocator } from '../base/real/watchdog.ts';
 import type { DriverErrorValue } from '../checker/driver-errors.ts';
 import type { SystemDefinition } from './definition.ts';
 
@@ -9,7 +10,11 @@ import type { SystemDefinition } from './definition.ts';
  * To prevent that, a system's functions and clients run in this async context, which holds a handler for their uncaught errors. Uncaught errors from
  * outside the context still end the run.
  */
-const context = new AsyncLocalStorage<((error: unknown) => void) | undefined>();
+const context = new AsyncLocalStorage<{ readonly node: string; raised(error: unknown): void } | undefined>();
+addNodeLocator(() => {
+  const node = context.getStore()?.node;
+  return node ? `the client of ${node}` : undefined;
+});
 let isListening = false;
 
 /** Runs `call` and attributes any database driver errors it causes to `node`. `node` is empty if the call applies to all nodes. */
@@ -22,7 +27,8 @@ export function withDriverErrors(
 ): SystemDefinition {
   if (!isListening) process.on('uncaughtException', passOn);
   isListening = true;
-  const within: Within = (node, call) => context.run((error) => raised({ node, ...codeAndMessage(error) }), call);
+  const within: Within = (node, call) =>
+    context.run({ node, raised: (error) => raised({ node, ...codeAndMessage(error) }) }, call);
   const clients = Object.entries(system.clients).map(([workload, open]) => [
     workload,
     async (...[node, cluster]: Parameters<NonNullable<typeof open>>) =>
@@ -42,7 +48,7 @@ export function isOfDriver(): boolean {
 }
 
 function passOn(error: unknown): void {
-  const raised = context.getStore();
+  const raised = context.getStore()?.raised;
   if (raised !== undefined) raised(error);
   // Terminate the process, as Node.js would without this listener.
   else if (process.listenerCount('uncaughtException') === 1) throw error;

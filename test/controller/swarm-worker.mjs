@@ -1,4 +1,4 @@
-// A fake worker of a swarm. Seed 5 ends its thread, and seed 2001 does so in its second run. Seed 9 is invalid, seed 51 gives a different
+// A fake worker of a swarm. Seed 5 ends its process, and seed 2001 does so in its second run. Seed 9 is invalid, seed 51 gives a different
 // history each time, seed 151 a longer one, and seed 2000 never ends.
 let made = 0;
 

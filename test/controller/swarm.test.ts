@@ -31,7 +31,7 @@ async function runsOf(
 }
 
 describe('a swarm', () => {
-  it('only fails the run whose thread dies', async () => {
+  it('only fails the run whose process dies', async () => {
     const { runs, verified } = await runsOf(12, true);
     expect(runs.map(({ options }) => options.seed)).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]);
     expect(runs.filter(({ valid }) => valid === null).map(({ options }) => options.seed)).toEqual([5]);
@@ -85,8 +85,8 @@ describe('a swarm', () => {
     expect(again.map(({ options }) => options.nodes.length)).toEqual(runs.map(({ options }) => options.nodes.length));
   });
 
-  it('ends a thread in an endless loop', async () => {
+  it('ends a process in an endless loop', async () => {
     const { runs } = await runsOf(1, true, { firstSeed: 2000, runLimitMs: 100 });
-    expect(runs).toMatchObject([{ valid: null, summary: 'its thread took too long' }]);
+    expect(runs).toMatchObject([{ valid: null, summary: 'the run took too long' }]);
   });
 });

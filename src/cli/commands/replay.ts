@@ -16,6 +16,7 @@ import { replayCommandOf, type TestRecord } from '../../controller/run-folder.ts
 import { withNewOptions } from '../../controller/stored-options.ts';
 import type { StoredRun } from '../../controller/stored-run.ts';
 import { isOfAnotherProgram, versions } from '../../controller/versions.ts';
+import { restoreEnvironment } from '../../system/module-environment.ts';
 import { workloadOf } from '../../workload/workloads.ts';
 import { integerOption } from '../option-values.ts';
 import { type FinishedRun, type RunRequest, runAndReport, windingUp } from '../run-and-report.ts';
@@ -61,6 +62,7 @@ async function replayCommand(path: string, given: ReplayArguments): Promise<numb
   const simulated = readSimulated(folder);
   const { test, request, outcome } = simulated === null ? replayInDocker(folder) : exactReplay(folder, simulated);
   workloadOf(test.options);
+  for (const line of restoreEnvironment(test.environment ?? {})) terminal.say(line);
   const system = (await systemOfRun(test.options, given.system))?.definition;
   const options = withNewOptions(test.options, system);
   const damage = simulated?.damage ?? null;

@@ -13,6 +13,7 @@ import type { HistoryFormat } from '../../history/format.ts';
 import type { Operation } from '../../history/operation.ts';
 import { readHistory } from '../../history/read-file.ts';
 import { isModule } from '../../nemesis/spec.ts';
+import { restoreEnvironment } from '../../system/module-environment.ts';
 import { workloadOf } from '../../workload/workloads.ts';
 import {
   addJudgeOptions,
@@ -140,12 +141,14 @@ async function shrinkFolder(
       checkOptions: () => [...(workload === undefined ? [] : ['--workload', workload]), ...checkOptions],
     });
   }
+  const { environment = {} } = test;
+  for (const line of restoreEnvironment(environment)) terminal.say(line);
   const system = await systemOfRun(options, given.system);
   return interruptibly(terminal, 'keeping the smallest run so far', (interrupt) =>
     shrinkAndReport(terminal, {
       ...{ options, system, results, operations, budgetMs, runsDirectory, json, interrupt },
       budgetOption: '--budget',
-      modules: { workload: options.workloadModule, nemeses: nemesis.split(',').filter(isModule) },
+      modules: { workload: options.workloadModule, nemeses: nemesis.split(',').filter(isModule), environment },
       ifDifferent: `It was interrupted, or made by another version (${test.versions['raft-chaos'] ?? 'unknown'}). Run it again, and shrink that run: ${test.command}`,
     }),
   );

@@ -1,7 +1,7 @@
 import { present } from '../../base/assert.ts';
 import { type Clock, deadlineAfter, inTime, pollUntil } from '../../base/clock.ts';
 import type { Delays } from '../../base/conditions.ts';
-import { asChaosError, type Callback, ChaosError, failure, UsageError } from '../../base/errors.ts';
+import { AbortedError, asChaosError, type Callback, ChaosError, failure, UsageError } from '../../base/errors.ts';
 import type { TransmissionKind } from '../../base/memory/connection.ts';
 import { drawDelayNs } from '../../base/memory/delays.ts';
 import type { VirtualLink } from '../../base/memory/link.ts';
@@ -538,7 +538,7 @@ export class SimCluster implements Cluster {
   ): SimNode {
     const refused = (error: Error): void =>
       this.#fail(
-        error instanceof UsageError
+        error instanceof UsageError || error instanceof AbortedError
           ? error
           : new UsageError('not-simulated', `${name} cannot be simulated: ${error.message}`, {
               remedy: `docs/services.md says what can be simulated.${orBackend('docker', this.system)}`,

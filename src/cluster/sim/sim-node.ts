@@ -1,6 +1,6 @@
 import { present } from '../../base/assert.ts';
 import { type Clock, sleep } from '../../base/clock.ts';
-import { UsageError } from '../../base/errors.ts';
+import { AbortedError, UsageError } from '../../base/errors.ts';
 import type { DirectoryContent } from '../../base/memory/file-tree.ts';
 import type { MemoryHost } from '../../base/memory/world.ts';
 import type { Network } from '../../base/network.ts';
@@ -235,7 +235,11 @@ export class SimNode {
     if (this.state === 'dead') return;
     // `ERR_NOT_SIMULATED` means that the program used something the simulator does not support. That is not a bug in the system under test, so end
     // the simulation with a usage error. The same goes for a simulated database that cannot be used on this machine.
-    if (error instanceof UsageError || (error as { readonly code?: unknown }).code === 'ERR_NOT_SIMULATED')
+    if (
+      error instanceof UsageError ||
+      error instanceof AbortedError ||
+      (error as { readonly code?: unknown }).code === 'ERR_NOT_SIMULATED'
+    )
       this.#observers.refused(error);
     // An ordinary Node.js program may exit with any status after SIGTERM, so that is not a crash. For a node written for the simulator (with
     // `simulate`), an error is a crash even during shutdown, unless the node has given up waiting for a disk that a fault has slowed.

@@ -54,6 +54,7 @@ interface SwarmRunDocument {
   readonly options: { readonly workload: string };
   /** The verdict. Null if the harness failed. */
   readonly valid: Validity | null;
+  readonly abortCode?: string;
   readonly summary: string;
   readonly anomalies: readonly Pick<Anomaly, 'kind' | 'sentence'>[];
   readonly command: string;
@@ -134,8 +135,8 @@ function outcomeOfSwarm(
         folder: folder === null ? null : pathFrom(nightFolder, folder),
       }),
     ),
-    disturbances: disturbed.map(({ valid, summary }) => ({
-      code: valid === null ? 'simulation-failed' : 'not-judged',
+    disturbances: disturbed.map(({ valid, abortCode, summary }) => ({
+      code: abortCode ?? (valid === null ? 'simulation-failed' : 'not-judged'),
       sentence: summary,
       remedy: null,
       runs: 1,

@@ -65,7 +65,7 @@ export function triage(
     ...{ id, startedAt, endedAt, commit, versions, machines, command },
     valid,
     summary: [
-      summaryOf(valid, tests, groups, unjudged.length, disturbances),
+      summaryOf(valid, tests, groups, unjudged.length, [...aborts, ...disturbances]),
       ...gaps(tests.length === 0 ? [] : untried, facts),
     ].join(' '),
     tests,
@@ -209,7 +209,7 @@ function markOf({ id, startedAt, commit }: NightMark): NightMark {
 /** Whether a test lacks a verdict: most of its runs have none, or a run broke off for a reason that may lie in the system, such as an endless loop. */
 export function isUnknownTest({ name, counts }: NightTest, disturbances: readonly Disturbance[]): boolean {
   const brokeOff = disturbances.some(
-    ({ code, tests }) => ['simulation-failed', 'no-result'].includes(code) && tests.includes(name),
+    ({ code, tests }) => ['simulation-failed', 'no-result', 'did-not-yield', 'out-of-memory', 'exited'].includes(code) && tests.includes(name),
   );
   return brokeOff || counts.disturbed > counts.valid + counts.invalid;
 }

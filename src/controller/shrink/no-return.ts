@@ -3,7 +3,7 @@ import { defaultPatienceMs } from '../../checker/progress.ts';
 import type { PlannedFault } from '../../nemesis/plan.ts';
 import { type ScriptedOperation, wholeEnding } from '../script.ts';
 import type { Renewal } from '../simulation.ts';
-import { SimulationThreads } from '../simulation-threads.ts';
+import { SimulationPool } from '../simulation-pool.ts';
 import type { UserModules } from '../user-module.ts';
 import { type ScriptedRun, withChange, withOtherNames } from './smaller.ts';
 import type { Trial, TrialTask } from './trial.ts';
@@ -36,7 +36,7 @@ interface NoReturnRequest {
   readonly failure: string;
   readonly modules: UserModules;
   readonly isOver: () => boolean;
-  /** The number of threads. Defaults to one per CPU. */
+  /** The number of processes. Defaults to one per CPU. */
   readonly threads?: number;
 }
 
@@ -65,10 +65,10 @@ interface Moment {
 /** Finds the point of no return by binary search. Returns null if `isOver` stopped the search or too few continuations could be run. */
 export async function findNoReturn(request: NoReturnRequest): Promise<NoReturn | null> {
   const { run, endMs, isOver } = request;
-  const threads = new SimulationThreads<TrialTask, Trial>(new URL('./trial.js', import.meta.url), request.threads);
+  const pool = new SimulationPool<TrialTask, Trial>(new URL('./trial.js', import.meta.url), request.threads);
   const extend = async ({ atMs, outcomes }: Moment, count: number): Promise<void> => {
     const futures = Array.from({ length: count - outcomes.length }, (_, more) => outcomes.length + more);
-    outcomes.push(...(await Promise.all(futures.map((future) => isFailing(threads, request, atMs, future)))));
+    outcomes.push(...(await Promise.all(futures.map((future) => isFailing(pool, request, atMs, future)))));
   };
   const isOpen = ({ outcomes }: Moment): boolean =>
     outcomes.filter((hasFailed) => hasFailed === false).length > mostEscapes;
@@ -89,12 +89,12 @@ export async function findNoReturn(request: NoReturnRequest): Promise<NoReturn |
     const fewest = Math.min(noReturn.after.count, noReturn.before?.count ?? enoughContinuations);
     return fewest < enoughContinuations ? null : noReturn;
   } finally {
-    await threads.end();
+    await pool.end();
   }
 }
 
 async function isFailing(
-  threads: SimulationThreads<TrialTask, Trial>,
+  pool: SimulationPool<TrialTask, Trial>,
   { run, failure, modules, isOver }: NoReturnRequest,
   atMs: number,
   future: number,
@@ -102,7 +102,7 @@ async function isFailing(
   if (isOver()) return null;
   const renewal = { atMs, future };
   const options = continuation(run, renewal);
-  const trial = threads.run({ options, failure, modules, renewal }, options.timeLimitMs);
+  const trial = pool.run({ options, failure, modules, renewal }, options.timeLimitMs);
   // The result is null if the continuation cannot be run, for example because a fault cannot be applied to the randomly chosen nodes.
   return trial.then(
     ({ isFailing }) => isFailing,

@@ -3,7 +3,7 @@ import { present } from '../../base/assert.ts';
 import { entryOf } from '../../base/multimap.ts';
 import type { Ending } from '../script.ts';
 import { simulationCost } from '../simulation.ts';
-import { SimulationThreads } from '../simulation-threads.ts';
+import { SimulationPool } from '../simulation-pool.ts';
 import type { UserModules } from '../user-module.ts';
 import {
   gapsOf,
@@ -36,7 +36,7 @@ export interface ShrinkRequest {
   readonly hasPrograms: boolean;
   readonly isOver: () => boolean;
   readonly progress: (now: ShrinkProgress) => void;
-  /** The number of threads. Defaults to one per CPU. */
+  /** The number of processes. Defaults to one per CPU. */
   readonly threads?: number;
 }
 
@@ -110,7 +110,7 @@ function hasFaults({ script }: ScriptedRun): boolean {
 
 class Search {
   readonly #request: ShrinkRequest;
-  readonly #threads: SimulationThreads<TrialTask, Trial>;
+  readonly #pool: SimulationPool<TrialTask, Trial>;
   #found: Found | null = null;
   /** The smaller runs found by the current reduction, in order of discovery. */
   readonly #adopted: Found[] = [];
@@ -126,7 +126,7 @@ class Search {
 
   constructor(request: ShrinkRequest) {
     this.#request = request;
-    this.#threads = new SimulationThreads(new URL('./trial.js', import.meta.url), request.threads);
+    this.#pool = new SimulationPool(new URL('./trial.js', import.meta.url), request.threads);
   }
 
   async run(): Promise<Shrunk> {
@@ -142,7 +142,7 @@ class Search {
   }
 
   end(): Promise<void> {
-    return this.#threads.end();
+    return this.#pool.end();
   }
 
   readonly #reductions: readonly (() => Promise<void>)[] = [
@@ -369,7 +369,7 @@ class Search {
     return true;
   }
 
-  /** Tries the runs in order and returns the first that reproduces the failure. The result does not depend on the number of threads. */
+  /** Tries the runs in order and returns the first that reproduces the failure. The result does not depend on the number of processes. */
   async #firstFailing(
     tries: readonly { readonly run: ScriptedRun; readonly seed: number }[],
   ): Promise<{ readonly run: ScriptedRun; readonly trial: Failing } | null> {
@@ -388,7 +388,7 @@ class Search {
         else this.#notFailing.add(name);
       }
     };
-    await Promise.all(Array.from({ length: this.#threads.count }, one));
+    await Promise.all(Array.from({ length: this.#pool.count }, one));
     return failing.find((found) => found !== undefined) ?? null;
   }
 
@@ -396,7 +396,7 @@ class Search {
   async #try(run: ScriptedRun): Promise<Trial | null> {
     const { failure, modules } = this.#request;
     this.#tried++;
-    return this.#threads
+    return this.#pool
       .run({ options: run, failure, modules, isHasty: this.#isHasty }, run.timeLimitMs)
       .catch(() => null);
   }

@@ -52,7 +52,7 @@ const soonMs = 5000;
 
 let loading: Promise<SystemDefinition | undefined> | null = null;
 
-/** The worker thread's entry point. Executes one run and reports whether it reproduced the failure. */
+/** The worker process's entry point. Executes one run and reports whether it reproduced the failure. */
 export default async function tryRun({
   options,
   failure,

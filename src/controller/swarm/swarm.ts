@@ -1,8 +1,8 @@
-import { asChaosError } from '../../base/errors.ts';
+import { AbortedError, asChaosError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
 import type { GivenOptions, RunOptions } from '../options.ts';
 import { simulationCost } from '../simulation.ts';
-import { SimulationThreads } from '../simulation-threads.ts';
+import { SimulationPool } from '../simulation-pool.ts';
 import { drawOptions } from './draw.ts';
 import { type Mix, Steering } from './steering.ts';
 import type { SwarmRun, SwarmTask } from './worker.ts';
@@ -17,7 +17,7 @@ export interface SwarmRequest {
   readonly ended: (run: SwarmRun) => void;
   /** Called when a repeated run produces the same result as the first time. */
   readonly verified?: () => void;
-  /** The module that worker threads load to execute runs. Defaults to `worker.js` in this folder. */
+  /** The module that worker processes load to execute runs. Defaults to `worker.js` in this folder. */
   readonly worker?: URL;
   /** The wall-clock timeout for a run on an idle machine, in milliseconds. The default depends on the simulated duration. */
   readonly runLimitMs?: number;
@@ -38,16 +38,18 @@ interface Drawn {
  */
 export async function swarm(request: SwarmRequest): Promise<void> {
   const { given, firstSeed, count, keepGoing, interrupt } = request;
-  const threads = new SimulationThreads<SwarmTask, SwarmRun>(
+  const pool = new SimulationPool<SwarmTask, SwarmRun>(
     request.worker ?? new URL('./worker.js', import.meta.url),
     count,
   );
   const modules = { system: given.system?.module ?? null, workload: given.workloadModule ?? null, nemeses: [] };
   const make = async (options: RunOptions, withHistory = false): Promise<SwarmRun> => {
     try {
-      return await threads.run({ options, modules, withHistory }, options.timeLimitMs, request.runLimitMs);
+      return await pool.run({ options, modules, withHistory }, options.timeLimitMs, request.runLimitMs);
     } catch (thrown) {
-      return failedRun(options, asChaosError(thrown, 'its thread').message);
+      const { message, remedy } = asChaosError(thrown, 'its process');
+      const summary = remedy === undefined ? message : `${message}. ${remedy}`;
+      return { ...failedRun(options, summary), ...(thrown instanceof AbortedError && { abortCode: thrown.code }) };
     }
   };
   const steering = new Steering();
@@ -82,15 +84,15 @@ export async function swarm(request: SwarmRequest): Promise<void> {
         if (run !== null) ended.set(next, run);
       }
     };
-    await Promise.all(Array.from({ length: threads.count }, thread));
+    await Promise.all(Array.from({ length: pool.count }, thread));
     for (const each of drawn) steering.reached(each.mix, ended.get(each)?.reachedStates ?? []);
   };
-  const forget = interrupt.onForce(() => void threads.end());
+  const forget = [interrupt.onRequest(() => pool.abortBlocked()), interrupt.onForce(() => void pool.end())];
   try {
     for (let from = 0; from < count && !stopped && !interrupt.requested; from += waveLength) await wave(from);
   } finally {
-    forget();
-    await threads.end();
+    for (const each of forget) each();
+    await pool.end();
   }
 }
 
@@ -115,7 +117,7 @@ async function makeTwice(
   if (run.valid === null || interrupt.requested) return run;
   const again = await make(false);
   if (interrupt.forced) return run;
-  // The second run has no verdict if its thread died or timed out. Report that failure rather than a difference between the histories.
+  // The second run has no verdict if its process died or timed out. Report that failure rather than a difference between the histories.
   if (again.valid === null) return again;
   if (again.historySha256 !== run.historySha256) {
     const difference = firstDifference(await make(true), await make(true));

@@ -1,4 +1,4 @@
-import { asChaosError } from '../../base/errors.ts';
+import { AbortedError, asChaosError } from '../../base/errors.ts';
 import { firstOfEachKind, type Validity } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
@@ -18,6 +18,8 @@ export interface SwarmRun {
   readonly options: RunOptions;
   /** The verdict on the run's history. Null if the harness itself failed. */
   readonly valid: Validity | null;
+  /** The code of the AbortedError that ended the run, if any. Such a run must not be repeated outside of the pool. */
+  readonly abortCode?: string;
   readonly summary: string;
   /** The first anomaly of each kind. */
   readonly anomalies: readonly { readonly kind: string; readonly sentence: string }[];
@@ -33,7 +35,7 @@ export interface SwarmRun {
 
 let loading: Promise<SystemDefinition | undefined> | null = null;
 
-/** The worker thread's entry point. Executes one swarm run. */
+/** The worker process's entry point. Executes one swarm run. */
 export default async function runOfSwarm({ options, modules, withHistory = false }: SwarmTask): Promise<SwarmRun> {
   loading ??= loadModules(modules);
   const system = await loading;
@@ -51,6 +53,7 @@ export default async function runOfSwarm({ options, modules, withHistory = false
       anomalies: firstOfEachKind(results.anomalies),
     };
   } catch (thrown) {
+    if (thrown instanceof AbortedError) throw thrown;
     const { code, message } = asChaosError(thrown, 'the simulation failed');
     const nothing = {
       anomalies: [],

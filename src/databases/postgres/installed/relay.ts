@@ -1,5 +1,7 @@
+import { AbortedError } from '../../../base/errors.ts';
 import type { Random } from '../../../base/random.ts';
 import { patientDeadline } from '../../../base/real/patience.ts';
+import { yieldRemedy, yieldTimeoutMs } from '../../../base/real/watchdog.ts';
 import type { Sockets } from '../../../base/sockets.ts';
 import { errorMessage, fieldsOf, letterOf, message, type PostgresMessage } from '../../../hosted/postgres-messages.ts';
 import type { SimulatedMachine } from '../../../system/definition.ts';
@@ -9,9 +11,6 @@ import { wallUsOf } from '../content.ts';
 import type { PostgresInstance } from './instance.ts';
 import { RelayedSession } from './session.ts';
 import { defaultTimeouts, realSetting } from './virtual-sql.ts';
-
-/** How long a request may run without waiting for a lock, in milliseconds of real time. */
-const longestRequestMs = 60_000;
 
 /** The errors that end a wait for a lock. */
 const endsOfWaits = {
@@ -23,7 +22,7 @@ const endsOfWaits = {
 
 export interface RelayParts {
   readonly instance: PostgresInstance;
-  readonly machine: Pick<SimulatedMachine, 'clock' | 'eventLoop' | 'log'>;
+  readonly machine: Pick<SimulatedMachine, 'node' | 'clock' | 'eventLoop' | 'log'>;
   readonly sockets: Sockets;
   readonly random: Random;
   readonly port: number;
@@ -121,9 +120,12 @@ export class PostgresRelay {
   async #run(session: RelayedSession): Promise<void> {
     const { instance } = this.#parts;
     const { backend } = session;
-    const deadline = patientDeadline(longestRequestMs);
+    const deadline = patientDeadline(yieldTimeoutMs());
     for (let waitMs = 2; !(await backend.answersWithin(waitMs)); waitMs = Math.min(2 * waitMs, 100)) {
-      if (deadline.isOver()) throw new Error(`a request has run for more than ${longestRequestMs / 1000} s`);
+      if (deadline.isOver()) {
+        const what = `${this.#parts.machine.node} did not yield for ${yieldTimeoutMs() / 1000} s in a query`;
+        throw new AbortedError('did-not-yield', what, { remedy: yieldRemedy });
+      }
       const [blockers = []] = await instance.blockersOf([backend]);
       if (blockers.length === 0) continue;
       instance.stop(backend);
