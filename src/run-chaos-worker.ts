@@ -3,6 +3,7 @@ import { type ChaosOptions, type ReportedRun, runFromOptions } from './run-from-
 
 /** The result of `runChaos` as plain data, which can be sent between processes. `explanation` has the lines that describe a verdict other than valid. */
 export interface ChaosOutcome extends Pick<Results, 'valid' | 'summary' | 'anomalies'> {
+  readonly warnings: readonly string[];
   readonly report: string;
   readonly seed: number;
   readonly explanation: readonly string[];
@@ -10,9 +11,9 @@ export interface ChaosOutcome extends Pick<Results, 'valid' | 'summary' | 'anoma
 
 export default async function runToOutcome(options: ChaosOptions, say: (line: string) => void): Promise<ChaosOutcome> {
   const run = await runFromOptions({ ...options, say });
-  const { valid, summary, anomalies } = run.results;
+  const { valid, summary, anomalies, neverHit: warnings = [] } = run.results;
   const explanation = valid === false ? brokenPromise(run) : [`The verdict is unknown. ${summary}`];
-  return { valid, summary, anomalies, report: run.report, seed: run.test.options.seed, explanation };
+  return { valid, summary, anomalies, warnings, report: run.report, seed: run.test.options.seed, explanation };
 }
 
 /** Returns a failed run's summary with the anomaly on its own line, followed by the faults active at the time. */

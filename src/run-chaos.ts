@@ -10,6 +10,8 @@ export interface ChaosResult {
   /** A human-readable summary of the verdict. */
   readonly summary: string;
   readonly anomalies: readonly Anomaly[];
+  /** The limits of the verdict, such as restarts after crashes and whatever the run did not try. */
+  readonly warnings: readonly string[];
   /** The path to the HTML report. */
   readonly report: string;
   /** The seed for the run's random choices. Pass it as the `seed` option to repeat them. */

@@ -16,11 +16,12 @@ import { commandOf } from './controller/run-command.ts';
 import { runFiles } from './controller/run-folder.ts';
 import { type StoredRun, storedRun } from './controller/stored-run.ts';
 import { preparedSystem } from './controller/user-module.ts';
+import { isModule } from './nemesis/spec.ts';
 import { writeReport } from './report/write-report.ts';
 import type { SystemDefinition } from './system/definition.ts';
 import { defineWorkload } from './workload/define-workload.ts';
 import type { Workload } from './workload/workload.ts';
-import { addWorkload } from './workload/workloads.ts';
+import { addWorkload, withOwnWorkloads } from './workload/workloads.ts';
 
 /** The options of `raft-chaos run`, keyed by their long names in camel case, such as `timeLimit: '10s'`. Numeric durations are in seconds. */
 export interface ChaosOptions extends TextOptions {
@@ -52,7 +53,13 @@ export interface ReportedRun extends StoredRun {
 const optionNames = addRunOptions(new Command()).options.map((option) => option.attributeName());
 
 /** Performs a run and writes its report. Rejects with a ChaosError if there is no verdict. */
-export async function runFromOptions(options: ChaosOptions): Promise<ReportedRun> {
+export function runFromOptions(options: ChaosOptions): Promise<ReportedRun> {
+  const { workload = '' } = options;
+  const isUserDefined = typeof workload === 'object' || isModule(workload.replace(/:(?![/\\]).*/, ''));
+  return isUserDefined ? withOwnWorkloads(() => performRun(options)) : performRun(options);
+}
+
+async function performRun(options: ChaosOptions): Promise<ReportedRun> {
   const { system, workload, option = {}, runsDir = 'runs', say = () => undefined, ...others } = options;
   for (const name of Object.keys(others)) {
     if (!optionNames.includes(name)) throw noSuchName('bad-option', 'option of runChaos', name, optionNames);

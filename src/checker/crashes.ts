@@ -1,5 +1,5 @@
 import type { Operation } from '../history/operation.ts';
-import { type Anomaly, type CheckerResult, counted, enumeration, lastLineOf } from './verdict.ts';
+import { type Anomaly, type CheckerResult, counted, enumeration, lastLineOf, type Results } from './verdict.ts';
 
 /**
  * Why a process exited when no fault was responsible:
@@ -55,7 +55,12 @@ export function checkCrashes(history: readonly Operation[]): CheckerResult {
   if (fromOutside.length > 0) return { valid: 'unknown', reason: fromOutside.join('; '), anomalies };
   if (restarted.length === 0) return { valid: true, reason: 'no node ended by itself', anomalies };
   const times = `${counted(restarted.length, 'time')} a node ended by itself and was started again`;
-  return { valid: true, reason: `${times} (${enumeration([...new Set(restarted)].sort())})`, anomalies };
+  return {
+    valid: true,
+    reason: `${times} (${enumeration([...new Set(restarted)].sort())})`,
+    anomalies,
+    stats: { restarts: restarted.length },
+  };
 }
 
 function crashesIn(history: readonly Operation[]): readonly Operation[] {
@@ -98,4 +103,11 @@ export function outsideCulprit(cause: ExitCause): string | null {
     case 'unknown-signal':
       return 'it got SIGKILL, which neither the harness nor the engine had sent';
   }
+}
+
+/** The warning about restarts in a verdict on many runs. */
+export const restartsWarning = 'nodes crashed, and a supervisor restarted them';
+
+export function hasRestarts({ checkers }: Pick<Results, 'checkers'>): boolean {
+  return Number(checkers['crashes']?.stats?.['restarts']) > 0;
 }

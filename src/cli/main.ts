@@ -46,5 +46,6 @@ async function executeInSubprocess(): Promise<number> {
 }
 
 // A debugger is attached to this process, so the code to debug must run here.
-const isIsolated = ['run', 'replay', 'shrink', 'crash-points'].includes(args[0] ?? '') && debuggerUrl() === undefined;
+const command = args.find((arg, index) => !arg.startsWith('-') && args[index - 1] !== '--config');
+const isIsolated = ['run', 'replay', 'shrink', 'crash-points'].includes(command ?? '') && debuggerUrl() === undefined;
 exit(isIsolated ? await executeInSubprocess() : await (await import('./execute.ts')).default(args));

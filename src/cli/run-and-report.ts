@@ -1,6 +1,5 @@
 import { join, relative } from 'node:path';
 import { asChaosError, type ChaosError } from '../base/errors.ts';
-import { endingSignals } from '../base/interrupt.ts';
 import { shellWord } from '../base/shown-text.ts';
 import { effectInWords } from '../checker/faults.ts';
 import { established } from '../checker/judge.ts';
@@ -43,12 +42,7 @@ export interface FinishedRun {
  */
 export async function runAndReport(terminal: Terminal, request: RunRequest): Promise<FinishedRun> {
   const { json: asJson, compare, discardTraces = false, ...wanted } = request;
-  const signals = new SignalHandlers();
-  const showProgress = progressLine(terminal, request);
-  const progress = (now: RunProgress): void => {
-    showProgress(now);
-    if (now.phase === 'judging') signals.suspend();
-  };
+  const progress = progressLine(terminal, request);
   try {
     const stored = await storedRun({ ...wanted, say: (line) => terminal.say(line), progress });
     const run = await withReport(stored, compare, discardTraces);
@@ -62,8 +56,6 @@ export async function runAndReport(terminal: Terminal, request: RunRequest): Pro
       json: { status, seed: request.options.seed, valid: 'unknown', error: inJson(failure) },
       run: null,
     };
-  } finally {
-    signals.resume();
   }
 }
 
@@ -164,30 +156,6 @@ function printDetached(terminal: Terminal, detached: readonly DetachedNode[], en
   );
   const where = engines.length === 0 ? '' : ` --engines ${shellWord(engines.join(','))}`;
   terminal.print(`  remove them all: raft-chaos clean${where}`);
-}
-
-/**
- * Removes the handlers for signals such as Ctrl-C while a run is being judged, and restores them afterwards. Judging blocks the thread, so the
- * handlers would not get to run. With no handlers installed, the operating system terminates the process immediately. This is safe: the history is
- * already stored, and the watchdog removes any leftover containers.
- */
-class SignalHandlers {
-  #suspended: (() => void)[] = [];
-
-  suspend(): void {
-    if (this.#suspended.length > 0) return;
-    this.#suspended = endingSignals.map((signal) => {
-      const handlers = process.listeners(signal);
-      process.removeAllListeners(signal);
-      return () => {
-        for (const handler of handlers) process.on(signal, handler);
-      };
-    });
-  }
-
-  resume(): void {
-    for (const restore of this.#suspended.splice(0)) restore();
-  }
 }
 
 export const windingUp = 'healing, collecting and judging what there is';

@@ -1,7 +1,17 @@
 import { counted } from '../checker/verdict.ts';
 import type { SwarmRun } from '../controller/swarm/worker.ts';
 import type { SystemDefinition } from '../system/definition.ts';
-import { exitStatus, exitStatusOf } from './terminal.ts';
+import { exitStatus, exitStatusOf, mergeStatuses } from './terminal.ts';
+
+/** The share of a swarm's runs that may be unknown without making the swarm unknown. Random faults leave too little to check in a few runs. */
+const maxUnknownShare = 0.1;
+
+/** A limit of a swarm's verdict, with the number of runs that it applies to and the seed of one. */
+export interface SwarmWarning {
+  readonly sentence: string;
+  readonly runs: number;
+  readonly seed: number;
+}
 
 /** Tallies the results of a swarm, a batch of simulated runs with random options. */
 export class SwarmTally {
@@ -11,6 +21,11 @@ export class SwarmTally {
   /** When the last run ended. Time spent shrinking afterwards is not counted. */
   #endMs = this.#startMs;
   readonly #statuses: number[] = [];
+  readonly #warnings = new Map<string, SwarmWarning>();
+  /** The kinds of faults that took effect in some run. */
+  readonly #effective = new Set<string>();
+  /** The workloads of valid runs. */
+  readonly #checked = new Set<string>();
   #verified = 0;
   #demanding = 0;
   #virtualNs = 0;
@@ -30,8 +45,15 @@ export class SwarmTally {
 
   add(run: SwarmRun): void {
     this.#endMs = Date.now();
-    const withoutVerdict = run.abortCode === undefined ? exitStatus.failure : exitStatus.unknown;
-    this.#statuses.push(run.valid === null ? withoutVerdict : exitStatusOf(run.valid));
+    const { options, warnings = [], faultKinds = {} } = run;
+    this.#statuses.push(statusOf(run));
+    if (run.valid === true) this.#checked.add(options.workload);
+    const idle = Object.keys(faultKinds).filter((kind) => !faultKinds[kind]);
+    for (const kind of Object.keys(faultKinds)) if (faultKinds[kind]) this.#effective.add(kind);
+    for (const sentence of [...warnings, ...idle.map(withoutEffect)]) {
+      const { runs = 0, seed = options.seed } = this.#warnings.get(sentence) ?? {};
+      this.#warnings.set(sentence, { sentence, runs: runs + 1, seed: Math.min(seed, options.seed) });
+    }
     if (run.valid !== true) this.notValid.push(run);
     if (run.fairWindows > 0) this.#demanding++;
     this.#virtualNs += run.virtualNs;
@@ -45,10 +67,26 @@ export class SwarmTally {
     this.#verified++;
   }
 
-  /** Returns the exit statuses of all runs. Appends `unknown` if the swarm was interrupted, because it completed fewer runs than requested. */
-  statuses(interrupted: boolean): readonly number[] {
-    if (this.#statuses.length === 0) return [exitStatus.failure];
-    return interrupted ? [...this.#statuses, exitStatus.unknown] : this.#statuses;
+  /** Returns the swarm's exit status. An interrupted swarm is not valid, because it completed fewer runs than requested. */
+  status(interrupted: boolean): number {
+    const isUnknown = interrupted || this.#statuses.length === 0 || this.whyUnknown() !== null;
+    const decisive = this.notValid.filter(({ valid }) => valid !== 'unknown').map(statusOf);
+    return mergeStatuses([...decisive, isUnknown ? exitStatus.unknown : exitStatus.valid]);
+  }
+
+  /** Says why the unknown runs decide the swarm's status. Returns null if they are few, and spread over the workloads. */
+  whyUnknown(): string | null {
+    const unknown = this.notValid.filter(({ valid }) => valid === 'unknown').map(({ options }) => options.workload);
+    if (unknown.length > maxUnknownShare * this.#statuses.length)
+      return `more than ${100 * maxUnknownShare} % of the runs could not be checked`;
+    const never = unknown.find((name, index) => !this.#checked.has(name) && unknown.indexOf(name) < index);
+    return never === undefined ? null : `no run of the workload ${never} could be checked`;
+  }
+
+  /** The warnings of the runs. A kind of fault without an effect is listed only if it had none in any run. */
+  warnings(): readonly SwarmWarning[] {
+    const disproved = [...this.#effective].map(withoutEffect);
+    return [...this.#warnings.values()].filter(({ sentence }) => !disproved.includes(sentence));
   }
 
   counts() {
@@ -58,7 +96,7 @@ export class SwarmTally {
       valid: count(exitStatus.valid),
       unknown: count(exitStatus.unknown),
       invalid: count(exitStatus.invalid),
-      failed: count(exitStatus.failure),
+      failed: count(exitStatus.failure) + count(exitStatus.usage),
       verified: this.#verified,
       demandingProgress: this.#demanding,
       simulatedSeconds: Math.round(this.#virtualNs / 1e9),
@@ -102,4 +140,14 @@ export class SwarmTally {
       .map(({ state, runs }) => `  in ${counted(runs, 'run')}: ${state}`);
     return rare.length === 0 ? [] : [never.length === 0 ? count : `${count}; never: ${never.join('; ')}`, ...seldom];
   }
+}
+
+function statusOf({ valid, abortCode, isRefused }: SwarmRun): number {
+  if (valid !== null) return exitStatusOf(valid);
+  if (isRefused) return exitStatus.usage;
+  return abortCode === undefined ? exitStatus.failure : exitStatus.unknown;
+}
+
+function withoutEffect(kind: string): string {
+  return `no fault of the kind ${kind} took effect`;
 }

@@ -1,6 +1,6 @@
 import { asChaosError, ChaosError } from '../base/errors.ts';
 import { Interrupt } from '../base/interrupt.ts';
-import { stopped } from '../controller/harness-failure.ts';
+import { counted } from '../checker/verdict.ts';
 import type { GivenOptions } from '../controller/options.ts';
 import { ownSystem } from '../controller/own-system.ts';
 import { commandOf } from '../controller/run-command.ts';
@@ -11,7 +11,7 @@ import type { SwarmRun } from '../controller/swarm/worker.ts';
 import { runAndReport } from './run-and-report.ts';
 import { type ShrunkAndReported, shrinkAndReport } from './shrink-and-report.ts';
 import { SwarmTally } from './swarm-tally.ts';
-import { interruptibly, mergeStatuses, type Terminal } from './terminal.ts';
+import { exitStatus, interruptibly, mergeStatuses, type Terminal } from './terminal.ts';
 
 export interface SwarmArguments {
   readonly given: GivenOptions;
@@ -54,15 +54,27 @@ async function runAll(terminal: Terminal, wanted: SwarmArguments, interrupt: Int
   const interrupted = interrupt.requested;
   const kept = await keepNotValid(terminal, wanted, tally.notValid, interrupt);
   const shrunk = interrupt.requested ? null : await shrinkFirst(terminal, wanted, kept, interrupt);
-  const status = mergeStatuses([...tally.statuses(interrupted), ...kept.map((run) => run.status)]);
+  // The tally has already weighed the unknown runs.
+  const repeated = kept.map((run) => run.status).filter((each) => each !== exitStatus.unknown);
+  const status = mergeStatuses([tally.status(interrupted), ...repeated]);
+  const warnings = tally.warnings();
   if (wanted.json) {
     const { count: asked, firstSeed } = wanted;
     const folders = new Map(kept.map(({ seed, folder }) => [seed, folder]));
     const notValid = tally.notValid.map((run) => ({ ...inJson(run), folder: folders.get(run.options.seed) ?? null }));
-    terminal.printJson({ status, asked, firstSeed, interrupted, ...tally.counts(), notValid, shrunk });
+    terminal.printJson({ status, asked, firstSeed, interrupted, ...tally.counts(), warnings, notValid, shrunk });
   } else {
     terminal.print(`${tally.line()}${interrupted ? '; interrupted' : ''}`);
     terminal.print(`  seeds from ${wanted.firstSeed}; ${tally.demands()}`);
+    const unknown = tally.notValid.filter(({ valid }) => valid === 'unknown').map(({ options }) => options.seed);
+    if (unknown.length > 0) {
+      const weight = tally.whyUnknown() ?? 'too few to decide the status';
+      terminal.print(
+        `  unknown: seeds ${unknown.slice(0, mostKept).join(', ')}${unknown.length > mostKept ? ', ...' : ''}; ${weight}`,
+      );
+    }
+    for (const { sentence, runs, seed } of warnings)
+      terminal.print(`  warning: ${sentence} (${counted(runs, 'run')}, such as seed ${seed})`);
     for (const line of tally.coverage()) terminal.print(`  ${line}`);
   }
   return status;
@@ -121,12 +133,8 @@ async function keepNotValid(
     if (interrupt.requested) break;
     const { options } = run;
     const command = commandOf(options);
-    const compare = ({ historySha256, results }: StoredRun) => {
-      if (!interrupt.requested) return surpriseOf(run, historySha256);
-      // The user interrupted this repeat, so its history cannot match the original's. A valid verdict only means that it stopped before the failure,
-      // so report it as stopped rather than as valid.
-      return results.valid === true ? stopped('before the failure came again') : null;
-    };
+    // The history of an interrupted repeat cannot match the original's.
+    const compare = ({ historySha256 }: StoredRun) => (interrupt.requested ? null : surpriseOf(run, historySha256));
     const system = given.system?.definition;
     const again = await runAndReport(terminal, { options, system, command, runsDirectory, interrupt, json, compare });
     kept.push({ seed: options.seed, status: again.status, folder: again.run?.folder ?? null, run: again.run });

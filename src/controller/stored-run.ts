@@ -1,6 +1,7 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join, relative } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { asChaosError, ChaosError, UsageError, writeError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
 import type { DriverErrorValue } from '../checker/driver-errors.ts';
@@ -131,12 +132,16 @@ export async function storedRun(request: StoredRunRequest): Promise<StoredRun> {
   forget();
   recorder.close();
   const first = recorder.failure ?? failure ?? collectFailure ?? stopFailure;
-  const failed = first === null ? null : withFolder(asChaosError(first, 'the run failed'), folder);
+  const harnessFailure = first === null ? null : withFolder(asChaosError(first, 'the run failed'), folder);
   const { operations } = recorder;
-  if (operations === null) throw failed ?? withFolder(stopped('before the cluster was up'), folder);
+  if (operations === null) throw harnessFailure ?? withFolder(stopped('before the cluster was up'), folder);
   // Judge the history even if the harness failed. A harness error must not mask a failure in the system under test.
   recorder.enter('judging');
+  const wasStopped = interrupt.requested;
   const judged = judgeRun(options, operations);
+  // Checking blocks the thread, so a signal that came meanwhile is handled only now.
+  await sleep(1);
+  const failed = harnessFailure ?? (interrupt.requested && !wasStopped ? stopped('during the check') : null);
   const results = failed === null ? judged : withFailure(judged, failed);
   const { detached, failure: lateFailure } = canKeep ? await keptUnlessValid(cluster, results) : removed;
   const historySha256 = recorder.historySha256();

@@ -3,14 +3,12 @@ import type { FileSystem } from '../base/file-system.ts';
 
 /** The variables that Node.js or the C library reads when a process starts. A simulated program shares its process, so they could have no effect. */
 const startupVariables =
-  /^(NODE_(OPTIONS|PATH|DEBUG|EXTRA_CA_CERTS|ICU_DATA|PRESERVE_SYMLINKS|USE_ENV_PROXY|USE_SYSTEM_CA|V8_COVERAGE)|UV_THREADPOOL_SIZE|LD_PRELOAD|OPENSSL_CONF|SSL_CERT_(FILE|DIR)|TZ|LC_ALL|LANG)$/;
-/** Values of those variables that hold in every simulation anyway. */
-const simulatedValue = /^(|(Etc\/)?(UTC|GMT)|(C|POSIX|en_US)(\.(UTF-8|utf8))?)$/;
+  /^(NODE_(OPTIONS|PATH|DEBUG|EXTRA_CA_CERTS|ICU_DATA|PRESERVE_SYMLINKS|USE_ENV_PROXY|USE_SYSTEM_CA|V8_COVERAGE)|UV_THREADPOOL_SIZE|LD_PRELOAD|OPENSSL_CONF|SSL_CERT_(FILE|DIR))$/;
 
 /** Throws a UsageError if a simulation cannot honour one of a program's environment variables. */
 export function requireSimulatedEnvironment(node: string, environment: Readonly<Record<string, string>>): void {
   for (const [name, value] of Object.entries(environment)) {
-    if (!startupVariables.test(name) || simulatedValue.test(value)) continue;
+    if (!startupVariables.test(name) || value === '') continue;
     const instead = name === 'NODE_OPTIONS' ? 'Import preloaded modules at the top of the program' : 'Leave it out';
     throw new UsageError('not-simulated', `environment of ${node}: a simulation cannot honour ${name}=${value}`, {
       remedy: `${instead}, or use --backend docker.`,

@@ -1,4 +1,5 @@
-import { asChaosError, ChaosError } from '../base/errors.ts';
+import { asChaosError, type ChaosError, UsageError } from '../base/errors.ts';
+import { watchClientBugs } from './client-bugs.ts';
 import { wrongResultCode } from './results.ts';
 import type { IdleClient, OperationGenerator, Workload, WorkloadContext, WorkloadRun } from './workload.ts';
 
@@ -12,10 +13,11 @@ export function guardedRun(
   failed: (error: ChaosError) => void,
 ): WorkloadRun {
   const run = start(context);
+  const showsBug = watchClientBugs();
   const fail = (thrown: unknown): void => {
     const { message } = asChaosError(thrown, `the workload ${name} failed`);
     const remedy = 'Correct the workload. docs/workloads.md has an example.';
-    failed(new ChaosError('workload-failed', message, { remedy, cause: thrown }));
+    failed(new UsageError('workload-failed', message, { remedy, cause: thrown }));
   };
   const guarded = (draw: OperationGenerator): OperationGenerator => {
     return (client: IdleClient) => {
@@ -37,9 +39,11 @@ export function guardedRun(
     probe: (node) => run.probe(node),
     completed: (invocation, completion, client) => {
       const { error } = completion;
-      if (error?.code === wrongResultCode) {
+      const isBug = showsBug(invocation.f, completion.type === 'ok', error);
+      if (error !== undefined && (isBug || error.code === wrongResultCode)) {
         const remedy = "Correct the client in the system's module. docs/workloads.md names its type.";
-        failed(new ChaosError(error.code, error.message, { remedy }));
+        const message = isBug ? `the client has a bug in ${invocation.f}: ${error.message}` : error.message;
+        failed(new UsageError(error.code, message, { remedy }));
       }
       try {
         run.completed?.(invocation, completion, client);

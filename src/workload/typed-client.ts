@@ -5,6 +5,7 @@ import { notSent } from '../checker/unsent.ts';
 import type { OperationError } from '../history/operation.ts';
 import { type Client, type Completion, isRefused, type LoggedRequest } from '../system/tested-node.ts';
 import type { ClosableClient } from '../system/typed-clients.ts';
+import { clientBugOf } from './client-bugs.ts';
 import type { Workload } from './workload.ts';
 
 export interface TypedClientPorts {
@@ -129,6 +130,8 @@ function mayHaveTakenEffect(requests: readonly LoggedRequest[]): boolean {
 
 /** Extracts an error's message and code. The code comes from the database driver, if it provides one. The report groups errors by this code. */
 function errorOf(thrown: unknown): { readonly code: string; readonly message: string } {
+  const bug = clientBugOf(thrown);
+  if (bug !== null) return bug;
   const { message } = isRefused(thrown) ? thrown : asChaosError(thrown, 'client');
   const code = (thrown as { readonly code?: unknown } | null)?.code;
   return { code: typeof code === 'string' && code !== '' ? code : 'client-error', message };

@@ -45,6 +45,15 @@ export function addWorkload(workload: Workload): void {
   added.set(name, workload);
 }
 
+let lastUser: Promise<unknown> = Promise.resolve();
+
+/** Gives `work` the user-defined workloads of this process to itself, because they are looked up by name. Concurrent callers take turns. */
+export function withOwnWorkloads<Result>(work: () => Promise<Result>): Promise<Result> {
+  const result = lastUser.then(work).finally(() => added.clear());
+  lastUser = result.catch(() => undefined);
+  return result;
+}
+
 /** Looks up a workload by name. Throws a UsageError if there is no such workload. */
 export function workloadNamed(name: string): Workload {
   const workload = added.get(name) ?? workloads.find((candidate) => candidate.name === name);

@@ -1,6 +1,11 @@
 import { readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { SwarmTally } from '../../src/cli/swarm-tally.ts';
+import type { SwarmRun } from '../../src/controller/swarm/worker.ts';
+import { raft } from '../../src/node/raft.ts';
+import { runChaos } from '../../src/run-chaos.ts';
+import { workloadNamed } from '../../src/workload/workloads.ts';
 import { probeProgram } from '../settings/scenario.ts';
 import { run, runHere, start, withDirectory, writeFiles } from './command-line.ts';
 
@@ -56,4 +61,55 @@ it('points runs/latest at the run if the package of the program is not the curre
     const args = [...simulated, '--system', './system.mjs', '--nemesis', 'none', '--time-limit', '1', '--json'];
     const { folder } = JSON.parse((await run(args, {}, directory)).stdout);
     expect(realpathSync(join(directory, 'runs/latest'))).toBe(realpathSync(folder));
+  }));
+
+describe('a bug in a client', () => {
+  const client = (methods: string) => `nodes: 1, clients: { set: (node) => ({
+    add: (key, value) => node.get('/add/' + key + '/' + value), read: (key) => node.get('/set/' + key),
+    ${methods} }) }`;
+
+  it.each([
+    ['add: (key) => nod.get(key)', /nod is not defined \(system.mjs:7\)/],
+    ['read: (key) => node.gett(key)', /bug in read: TypeError: node.gett is not a function \(system.mjs:7\)/],
+    ['read: undefined', /bug in read: .*read is not a function/],
+  ])('is bad usage, and names its line: %s', async (methods, message) => {
+    const { status, stderr } = await runSystem(client(methods));
+    expect([status, stderr]).toEqual([254, expect.stringMatching(message)]);
+  });
+
+  it('is bad usage in a swarm too', async () => {
+    expect((await runSystem(client('add: (key) => nod.get(key)'), '--seeds 2')).status).toBe(254);
+  });
+});
+
+describe('a swarm', () => {
+  it('shows the warnings of its runs', async () => {
+    const fields = `environment: () => ({ CRASH: 'once' }), restart: 'on-failure'`;
+    const { status, stdout } = await runSystem(fields, '--seeds 2 --nemesis none --rate 30 --time-limit 5');
+    expect([status, stdout]).toEqual([0, expect.stringContaining('warning: nodes crashed')]);
+  });
+
+  it('is valid despite a few unknown runs, but not despite many, or all of a workload', () => {
+    const statusOf = (valid: number, unknown: readonly string[]) => {
+      const tally = new SwarmTally(valid + unknown.length, raft);
+      const add = (workload: string, verdict: true | 'unknown') =>
+        tally.add({ valid: verdict, options: { workload, seed: 1 }, reachedStates: [] } as unknown as SwarmRun);
+      for (let count = 0; count < valid; count++) add('set', true);
+      for (const workload of unknown) add(workload, 'unknown');
+      return tally.status(false);
+    };
+    expect(statusOf(98, ['set', 'bank'])).toBe(0);
+    expect(statusOf(8, ['set', 'set'])).toBe(2);
+    expect(statusOf(98, ['bank', 'bank'])).toBe(2);
+  });
+});
+
+it('gives concurrent calls of runChaos their own workloads, whatever their names', () =>
+  withDirectory(async (runsDir) => {
+    const verdict = async (valid: boolean) => {
+      const checkers = { mine: () => ({ valid, reason: `always ${valid}`, anomalies: [] }) };
+      const workload = { ...workloadNamed('unique-ids'), name: 'mine', client: 'unique-ids', checkers };
+      return (await runChaos({ backend: 'sim', nodes: 3, timeLimit: 1, nemesis: 'none', workload, runsDir })).valid;
+    };
+    expect(await Promise.all([verdict(false), verdict(true)])).toEqual([false, true]);
   }));

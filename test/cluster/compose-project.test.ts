@@ -136,7 +136,7 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', {
     await attachPods(await connectEngine(), {
       ...{ services, runId, labels, portOf: () => 8000, agentImage: agent.reference, hurtsDisks: false },
       ...{
-        ended: ignore,
+        ended: async () => undefined,
         made: ignore,
         startedAgain: () => Promise.resolve(),
         faultsAt: () => noLinkFaults,

@@ -107,7 +107,9 @@ describe('the watch of the nodes', () => {
   it('closes all connections if one engine refuses', async () => {
     const stream = new PassThrough();
     const engines = [{ getEvents: async () => stream }, { getEvents: () => Promise.reject(new Error('refused')) }];
-    await expect(watchNodes(engines.map(dockerOf), { ...watched, ended: async () => undefined })).rejects.toThrow('refused');
+    await expect(watchNodes(engines.map(dockerOf), { ...watched, ended: async () => undefined })).rejects.toThrow(
+      'refused',
+    );
     expect(stream.destroyed).toBe(true);
   });
 
@@ -121,7 +123,7 @@ describe('the watch of the nodes', () => {
     const exits: NodeExit[] = [];
     const watch = await watchNodes([dockerOf({ getEvents: async () => stream })], {
       ...watched,
-      ended: (exit) => exits.push(exit),
+      ended: async (exit) => void exits.push(exit),
     });
     const report = (Action: string, time: number, Attributes = {}) =>
       stream.write(`${JSON.stringify({ Action, time, Actor: { ID: 'c1', Attributes } })}\n`);

@@ -87,9 +87,8 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
   environment: {
     sim: async (runner) => {
       expect(output(await everything(runner), 'n1')).toContain('greeting moin');
-      for (const variable of ["NODE_OPTIONS: '--import ./preload.js'", "TZ: 'Asia/Tokyo'", "NODE_PATH: '/lib'"])
+      for (const variable of ["NODE_OPTIONS: '--import ./preload.js'", "NODE_PATH: '/lib'"])
         await expectRefused(runner.probe(`environment: () => ({ ${variable} })`), variable.replace(/:.*/, ''));
-      await expectVerdict(runner.probe(`environment: () => ({ TZ: 'UTC' })`), true);
     },
     docker: async (runner) => expect(output(await everything(runner), 'n1')).toContain('greeting moin'),
   },

@@ -111,6 +111,15 @@ export const optionCases: Readonly<Record<string, Case>> = {
     const waitedS = seconds(outcome, 'recovery', 'info') - seconds(outcome, 'recovery');
     expect([waitedS >= 1, waitedS < 15]).toEqual([true, true]);
   },
+  '--convergence-timeout': async ({ probe }) => {
+    // The nodes do not replicate, so they never converge.
+    const fields = `nodes: 2, promises: () => ({ set: 'eventual' }), clients: { set: (node) => ({
+      add: (key, value) => node.get('/add/' + key + '/' + value), read: (key) => node.get('/set/' + key) }) }`;
+    const outcome = await expectVerdict(probe(fields, '--convergence-timeout 2'), false);
+    const waitedS = seconds(outcome, 'read') - seconds(outcome, 'recovery', 'info');
+    expect([waitedS >= 1.5, waitedS < 15]).toEqual([true, true]);
+    await expectRefused(probe('', '--convergence-timeout 2'), '--convergence-timeout');
+  },
   '--quiet-time': async (runner) => {
     const outcome = await loaded(runner);
     expect(seconds(outcome, 'read') - seconds(outcome, 'recovery', 'info')).toBeGreaterThan(1.9);

@@ -8,7 +8,7 @@ import { describeSettings } from './scenario.ts';
 it('has a case for every option of `raft-chaos run`', () => {
   const command = new Command();
   configure(command, () => {});
-  expect(Object.keys(optionCases)).toEqual(command.options.map(({ long }) => long));
+  expect(Object.keys(optionCases).sort()).toEqual(command.options.map(({ long }) => long).sort());
 });
 
 describeSettings('sim', {

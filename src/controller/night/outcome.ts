@@ -1,4 +1,5 @@
 import { relative, sep } from 'node:path';
+import { hasRestarts, restartsWarning } from '../../checker/crashes.ts';
 import { recoveredAfterMs } from '../../checker/recovery.ts';
 import { type Anomaly, asSentence, firstOfEachKind, type Results, type Validity } from '../../checker/verdict.ts';
 import type { Disturbance, NightRun, NightTest, SuccessTally } from './record.ts';
@@ -14,6 +15,8 @@ export interface BatchRecord {
   /** The invalid runs, plus any others that have a report. */
   readonly runs: readonly NightRun[];
   readonly disturbances: readonly Omit<Disturbance, 'tests'>[];
+  /** The limits of the runs' verdicts, such as restarts after crashes. Absent if there are none. */
+  readonly warnings?: readonly string[];
   readonly recoveryMs: readonly number[];
   readonly duringFaults: Readonly<Record<string, SuccessTally>>;
   /** Whether machine overload disturbed any run. */
@@ -47,6 +50,7 @@ export interface SwarmDocument {
   readonly made: number;
   readonly interrupted: boolean;
   readonly notValid: readonly SwarmRunDocument[];
+  readonly warnings?: readonly { readonly sentence: string }[];
 }
 
 interface SwarmRunDocument {
@@ -112,6 +116,7 @@ function outcomeOfRun(
     valid: valid ? 1 : 0,
     invalid: valid ? 0 : 1,
     runs: [run],
+    ...(hasRestarts({ checkers }) && { warnings: [restartsWarning] }),
     recoveryMs: recoveryMs === null ? [] : [recoveryMs],
     duringFaults: (stats['duringFaults'] ?? {}) as Outcome['duringFaults'],
     wasTooBusy,
@@ -119,7 +124,7 @@ function outcomeOfRun(
 }
 
 function outcomeOfSwarm(
-  { made, interrupted, notValid }: SwarmDocument,
+  { made, interrupted, notValid, warnings = [] }: SwarmDocument,
   { name: test }: Pick<NightTest, 'name' | 'workload'>,
   nightFolder: string,
 ): Outcome {
@@ -141,6 +146,7 @@ function outcomeOfSwarm(
       remedy: null,
       runs: 1,
     })),
+    ...(warnings.length > 0 && { warnings: warnings.map(({ sentence }) => sentence) }),
     wasCutShort: interrupted,
   };
 }

@@ -65,8 +65,9 @@ export function triage(
     ...{ id, startedAt, endedAt, commit, versions, machines, command },
     valid,
     summary: [
-      summaryOf(valid, tests, groups, unjudged.length, [...aborts, ...disturbances]),
+      summaryOf(valid, tests, groups, unjudged.length, [...disturbances.filter(brokeOff), ...disturbances]),
       ...gaps(tests.length === 0 ? [] : untried, facts),
+      ...new Set(batches.flatMap(({ warnings = [] }) => warnings.map((warning) => `Warning: ${warning}.`))),
     ].join(' '),
     tests,
     ...{ untried, missingParts },
@@ -206,12 +207,24 @@ function markOf({ id, startedAt, commit }: NightMark): NightMark {
   return { id, startedAt, commit };
 }
 
-/** Whether a test lacks a verdict: most of its runs have none, or a run broke off for a reason that may lie in the system, such as an endless loop. */
+/** Whether a test lacks a verdict: most of its runs have none, or one of them broke off. */
 export function isUnknownTest({ name, counts }: NightTest, disturbances: readonly Disturbance[]): boolean {
-  const brokeOff = disturbances.some(
-    ({ code, tests }) => ['simulation-failed', 'no-result', 'did-not-yield', 'out-of-memory', 'exited'].includes(code) && tests.includes(name),
-  );
-  return brokeOff || counts.disturbed > counts.valid + counts.invalid;
+  const hasBrokenOff = disturbances.filter(brokeOff).some(({ tests }) => tests.includes(name));
+  return hasBrokenOff || counts.disturbed > counts.valid + counts.invalid;
+}
+
+/** Whether runs broke off for a reason that may lie in the tested code, such as an endless loop. Other runs do not make up for them. */
+function brokeOff({ code }: Disturbance): boolean {
+  return [
+    'simulation-failed',
+    'no-result',
+    'did-not-yield',
+    'too-slow',
+    'out-of-memory',
+    'exited',
+    'client-bug',
+    'wrong-result',
+  ].includes(code);
 }
 
 function disturbancesOf(batches: readonly BatchRecord[]): readonly Disturbance[] {

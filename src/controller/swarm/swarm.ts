@@ -1,4 +1,4 @@
-import { AbortedError, asChaosError } from '../../base/errors.ts';
+import { AbortedError, asChaosError, UsageError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
 import type { GivenOptions, RunOptions } from '../options.ts';
 import { simulationCost } from '../simulation.ts';
@@ -49,6 +49,7 @@ export async function swarm(request: SwarmRequest): Promise<void> {
     } catch (thrown) {
       const { message, remedy } = asChaosError(thrown, 'its process');
       const summary = remedy === undefined ? message : `${message}. ${remedy}`;
+      if (thrown instanceof UsageError) return { ...failedRun(options, summary), isRefused: true };
       return { ...failedRun(options, summary), ...(thrown instanceof AbortedError && { abortCode: thrown.code }) };
     }
   };

@@ -1,4 +1,5 @@
-import { AbortedError, asChaosError } from '../../base/errors.ts';
+import { hasRestarts, restartsWarning } from '../../checker/crashes.ts';
+import { notTriedIn } from '../../checker/never-hit.ts';
 import { firstOfEachKind, type Validity } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
@@ -20,7 +21,13 @@ export interface SwarmRun {
   readonly valid: Validity | null;
   /** The code of the AbortedError that ended the run, if any. Such a run must not be repeated outside of the pool. */
   readonly abortCode?: string;
+  /** Set if the run ended with a UsageError, as when a simulation refuses what it would get wrong. */
+  readonly isRefused?: true;
   readonly summary: string;
+  /** The limits of the verdict that other runs cannot make up for. */
+  readonly warnings?: readonly string[];
+  /** The kinds of faults that were injected, and whether one of each took effect. */
+  readonly faultKinds?: Readonly<Record<string, boolean>>;
   /** The first anomaly of each kind. */
   readonly anomalies: readonly { readonly kind: string; readonly sentence: string }[];
   /** The hash of the run's history. Empty if the harness failed. */
@@ -35,34 +42,22 @@ export interface SwarmRun {
 
 let loading: Promise<SystemDefinition | undefined> | null = null;
 
-/** The worker process's entry point. Executes one swarm run. */
+/** The worker process's entry point. Executes one swarm run. Rejects if it has no verdict. */
 export default async function runOfSwarm({ options, modules, withHistory = false }: SwarmTask): Promise<SwarmRun> {
   loading ??= loadModules(modules);
   const system = await loading;
-  try {
-    const { operations, results, ...run } = await simulateRun(options, { system });
-    const { valid, summary } = results;
-    const fairWindows = Number(results.checkers['progress']?.stats?.['healthyWindowsUnderFault'] ?? 0);
-    return {
-      options,
-      valid,
-      summary,
-      ...run,
-      ...(withHistory ? { operations } : {}),
-      fairWindows,
-      anomalies: firstOfEachKind(results.anomalies),
-    };
-  } catch (thrown) {
-    if (thrown instanceof AbortedError) throw thrown;
-    const { code, message } = asChaosError(thrown, 'the simulation failed');
-    const nothing = {
-      anomalies: [],
-      historySha256: '',
-      fairWindows: 0,
-      virtualNs: 0,
-      eventCount: 0,
-      reachedStates: [],
-    };
-    return { options, valid: null, summary: `${code}: ${message}`, ...nothing };
-  }
+  const { operations, results, ...run } = await simulateRun(options, { system });
+  const { valid, summary, faults } = results;
+  const tookEffect = (kind: string) => faults.some(({ nemesis, effective }) => nemesis === kind && effective);
+  return {
+    options,
+    valid,
+    summary,
+    ...run,
+    ...(withHistory ? { operations } : {}),
+    warnings: [...(hasRestarts(results) ? [restartsWarning] : []), ...notTriedIn(operations)],
+    faultKinds: Object.fromEntries(faults.map(({ nemesis }) => [nemesis, tookEffect(nemesis)])),
+    fairWindows: Number(results.checkers['progress']?.stats?.['healthyWindowsUnderFault'] ?? 0),
+    anomalies: firstOfEachKind(results.anomalies),
+  };
 }

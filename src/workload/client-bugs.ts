@@ -1,0 +1,33 @@
+import { basename } from 'node:path';
+import { isUserCode, locationsIn } from '../base/real/call-stack.ts';
+import type { OperationError } from '../history/operation.ts';
+
+/** The error code of an operation whose client threw a ReferenceError or TypeError in its own code. */
+export const clientBugCode = 'client-bug';
+
+/** Describes a programming error in a client, with its source line. Returns null for any other error, such as one of a driver or of `fetch`. */
+export function clientBugOf(thrown: unknown): OperationError | null {
+  const { name, message = '', stack = '' } = (thrown ?? {}) as Partial<Error>;
+  if (name !== 'ReferenceError' && name !== 'TypeError') return null;
+  const [location] = locationsIn(stack);
+  // The workload itself calls the method that a client lacks.
+  if (!isUserCode(location)) return / is not a function$/.test(message) ? { code: clientBugCode, message } : null;
+  if (location === undefined || location.includes('node_modules')) return null;
+  // Without folders and column, the history is the same on every machine.
+  return { code: clientBugCode, message: `${name}: ${message} (${basename(location).replace(/:\d+$/, '')})` };
+}
+
+/** A TypeError may follow from an odd response under a fault. It counts as a bug once an operation has thrown this many without ever succeeding. */
+const maxTypeErrors = 5;
+
+/** Returns a function that takes every completion of a run, and returns whether it shows that the client is wrong. */
+export function watchClientBugs(): (f: string, isOk: boolean, error: OperationError | undefined) => boolean {
+  const errors = new Map<string, number>();
+  return (f, isOk, error) => {
+    if (isOk) errors.set(f, Number.NEGATIVE_INFINITY);
+    if (error?.code !== clientBugCode) return false;
+    const count = (errors.get(f) ?? 0) + 1;
+    errors.set(f, count);
+    return count >= maxTypeErrors || error.message.startsWith('ReferenceError');
+  };
+}
