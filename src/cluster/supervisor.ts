@@ -3,7 +3,7 @@ export const stableAfterMs = 10_000;
 
 /** How long a supervisor waits before its `restart`-th consecutive restart of a node: 1 s, 2 s, and then 4 s, well below any recovery timeout. */
 export function restartDelayMs(restart: number): number {
-  return Math.min(4000, 500 * 2 ** restart);
+  return [1000, 2000][restart - 1] ?? 4000;
 }
 
 /**

@@ -22,6 +22,7 @@ import { openerOf, workloadOf } from '../workload/workloads.ts';
 import { Clients, type OperationAsked, type RecordOperation } from './clients.ts';
 import { awaitConvergence } from './convergence.ts';
 import { CrashWatch } from './crash-watch.ts';
+import { searchNodeLogs } from './failing-lines.ts';
 import { failoverTrial } from './failover-trial.ts';
 import { type ClockReadings, hasNoLeader, noLeader, synchronize } from './first-contact.ts';
 import { stopped } from './harness-failure.ts';
@@ -32,7 +33,6 @@ import { awaitRecovery, requireWorkingClients } from './recovery.ts';
 import { watchRoles } from './role-watch.ts';
 import { damagedBy } from './run-tally.ts';
 import { wholeEnding } from './script.ts';
-import { searchNodeLogs } from './stored-logs.ts';
 import { writeWatch } from './write-watch.ts';
 
 export interface RunContext extends FaultContext {

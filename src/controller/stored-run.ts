@@ -19,6 +19,7 @@ import type { SystemObserver } from '../system/observer.ts';
 import { createCluster } from './backend.ts';
 import { recordBrokenRules } from './checked-traces.ts';
 import { driveRun } from './drive.ts';
+import { searchNodeLogs } from './failing-lines.ts';
 import { stopped, withFailure } from './harness-failure.ts';
 import { judgeRun, stoppedEarly } from './judge-run.ts';
 import type { RunOptions } from './options.ts';
@@ -34,7 +35,7 @@ import {
 } from './run-folder.ts';
 import { type OperationCounts, RunTally } from './run-tally.ts';
 import type { NoReturn } from './shrink/no-return.ts';
-import { readNodeLogs, searchNodeLogs } from './stored-logs.ts';
+import { readNodeLogs } from './stored-logs.ts';
 import { versions } from './versions.ts';
 
 export interface StoredRunRequest {

@@ -1,9 +1,8 @@
-import { basename } from 'node:path';
 import { isUserCode, locationsIn } from '../base/real/call-stack.ts';
 import type { OperationError } from '../history/operation.ts';
 
 /** The error code of an operation whose client threw a ReferenceError or TypeError in its own code. */
-export const clientBugCode = 'client-bug';
+const clientBugCode = 'client-bug';
 
 /** Describes a programming error in a client, with its source line. Returns null for any other error, such as one of a driver or of `fetch`. */
 export function clientBugOf(thrown: unknown): OperationError | null {
@@ -14,7 +13,7 @@ export function clientBugOf(thrown: unknown): OperationError | null {
   if (!isUserCode(location)) return / is not a function$/.test(message) ? { code: clientBugCode, message } : null;
   if (location === undefined || location.includes('node_modules')) return null;
   // Without folders and column, the history is the same on every machine.
-  return { code: clientBugCode, message: `${name}: ${message} (${basename(location).replace(/:\d+$/, '')})` };
+  return { code: clientBugCode, message: `${name}: ${message} (${location.replace(/^.*[/\\]|:\d+$/g, '')})` };
 }
 
 /** A TypeError may follow from an odd response under a fault. It counts as a bug once an operation has thrown this many without ever succeeding. */

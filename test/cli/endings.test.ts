@@ -33,8 +33,8 @@ async function disturbed(words: readonly string[], disturb: (runs: string) => vo
 
 it('is one verdict and one status if nothing fails', async () => {
   const { status, stdout } = await disturbed([], () => undefined);
-  expect(stdout).toMatch(/^VALID {2}/);
-  expect(status).toBe(0);
+  expect(stdout).toMatch(/^UNKNOWN {2}/);
+  expect(status).toBe(2);
 });
 
 it.runIf(isLong)('is a failure, and no verdict, if the folder of the run is not there any more', async () => {

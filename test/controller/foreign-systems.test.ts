@@ -71,7 +71,7 @@ it('refuses a promise that no checker supports', () => {
     ...given,
     system: { module: './x.ts', definition: { ...database, promises: () => ({ append: promise }) } },
   });
-  expect(refusal(promising('snapshots'))?.message).toContain('there is no snapshots');
+  expect(refusal(promising('snapshots'))?.message).toContain('has no model snapshots');
   expect(refusal(promising('serializable'))).toBeNull();
 });
 

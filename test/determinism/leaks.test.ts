@@ -11,7 +11,8 @@ const withoutPorts = ['raft/real-world.ts', 'raft/thread/threaded-member.ts'];
 /** Everything that a simulated history comes from. */
 const simulated = reachableFrom(
   ['controller/run.ts', 'cluster/sim/sim-cluster.ts', 'node/raft.ts', 'history/writer.ts'],
-  withoutPorts,
+  // The checkers that decide whether final reads have converged are pure. That module only adds time and memory limits for the others.
+  [...withoutPorts, 'controller/named-checkers.ts'],
 );
 
 /** The places that touch the real world on purpose, with the reason. */

@@ -100,7 +100,7 @@ function countOf({ completion }: Success): Numeric {
 }
 
 /** The maximum number of possible sums that are enumerated for a read. Beyond it, the read only has to lie within its bounds. */
-const maxSums = { ofLastRead: 2 ** 16, ofOtherRead: 2 ** 5 };
+const maxSums = { ofLastRead: 65_536, ofOtherRead: 32 };
 
 /** Returns an anomaly for each read whose value is not the sum of the acknowledged additions and some of the others. */
 function impossibleSums(reads: readonly Success[], calls: readonly Pair[], initial: Numeric, last: readonly Success[]) {

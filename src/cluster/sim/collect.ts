@@ -6,7 +6,7 @@ import type { SimNode } from './sim-node.ts';
  * Writes a node's output and trace to `directory/<node>/`, and the files in `/data` that match `keep` to `data/` below it. This is the only part of a
  * simulation that writes real files.
  */
-export function collectNode({ name, log, trace, host }: SimNode, directory: string, keep: RegExp | undefined): void {
+export function collectSimNode({ name, log, trace, host }: SimNode, directory: string, keep: RegExp | undefined): void {
   const write = (path: string, content: string | Uint8Array): void => {
     mkdirSync(dirname(join(directory, name, path)), { recursive: true });
     writeFileSync(join(directory, name, path), content);

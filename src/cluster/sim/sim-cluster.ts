@@ -38,7 +38,7 @@ import type {
 import { terminationGraceMs } from '../cluster.ts';
 import { lastLines } from '../last-lines.ts';
 import { awaitStarts, ExitAtStart } from '../startup.ts';
-import { collectNode } from './collect.ts';
+import { collectSimNode } from './collect.ts';
 import { simDirectories } from './directory-faults.ts';
 import { simDisks } from './disk-faults.ts';
 import { LinkFaults } from './link-faults.ts';
@@ -340,7 +340,7 @@ export class SimCluster implements Cluster {
   }
 
   async collect(directory: string): Promise<void> {
-    for (const node of this.#nodes.values()) collectNode(node, directory, programOf(this.system, node.name).keep);
+    for (const node of this.#nodes.values()) collectSimNode(node, directory, programOf(this.system, node.name).keep);
   }
 
   output(node: string): string {

@@ -32,7 +32,7 @@ describe('a night with failures', () => {
       'raft-chaos run --system redis',
       'raft-chaos bisect ../robust/20261218/runs/redis-register-3-nodes-partition-docker/',
       'raft broadcast: ack-early 2 of 400 runs new',
-      'Disturbed runs',
+      'Runs without a verdict',
       'All 26 tests',
       'The last 31 nights',
     ];
@@ -60,7 +60,7 @@ describe('a night without failures', () => {
   it('is short, with collapsed tests and no section about failures', () => {
     const page = renderNight(cleanNight(), [], 'nights/1');
     expect(page).toContain('✓ valid');
-    expect(page).not.toMatch(/<details[^>]* open|What broke|Disturbed runs|The last \d+ nights/);
+    expect(page).not.toMatch(/<details[^>]* open|What broke|Runs without a verdict|The last \d+ nights/);
     expect(renderNightSummary(cleanNight()).length).toBeLessThan(400);
     expect(renderNightJunit(cleanNight())).toContain('tests="25" failures="0" errors="0"');
   });
@@ -69,7 +69,7 @@ describe('a night without failures', () => {
 describe('a night of disturbances', () => {
   it('blames no system, and suggests remedies', () => {
     const text = textOf(disturbedNight());
-    expect(text).toContain('72 runs could not be judged, for reasons outside of the tested systems.');
+    expect(text).toContain('72 runs could not be checked.');
     expect(text).toContain('Free some space, for example with `raft-chaos clean`.');
     expect(text).not.toContain('What broke');
     expect(renderNightJunit(disturbedNight())).toContain('tests="24" failures="0" errors="24"');
