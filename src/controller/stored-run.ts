@@ -170,7 +170,9 @@ export function failedSince(run: StoredRun, error: ChaosError): StoredRun {
   } catch {
     // Ignore this error, because the original failure is already being reported.
   }
-  return { ...run, results, failure: run.failure ?? withFolder(error, run.folder) };
+  // The usage was accepted long ago, so this is a failure of the harness even if a file check has raised it.
+  const failure = new ChaosError(error.code, error.message, { remedy: error.remedy, cause: error });
+  return { ...run, results, failure: run.failure ?? withFolder(failure, run.folder) };
 }
 
 interface Ended {

@@ -8,6 +8,7 @@ import { simulateRun } from '../../src/controller/simulation.ts';
 import type { Evidence } from '../../src/nemesis/nemesis.ts';
 import { createNemesis, kindNamed } from '../../src/nemesis/spec.ts';
 import { raft } from '../../src/node/raft.ts';
+import type { TestedNode } from '../../src/system/tested-node.ts';
 import { untilBroadcast, untilDelivered } from '../cluster/conformance-steps.ts';
 
 /** Injects a fault on n1 of three nodes, and returns the evidence of its beginning and of its end. */
@@ -77,4 +78,11 @@ it('a first member can come late, and needs two others until then', async () => 
   ]);
   const two = { random: seededRandom(1), nodes: ['n1', 'n2'] };
   expect(() => createNemesis('directory:fault=late', two)).toThrow('2 nodes have no majority');
+});
+
+it('compares a backup only with the messages that a restarted original has applied again', async () => {
+  const nodeWith = (...messages: string[]) => ({ get: async () => ({ messages }) }) as unknown as TestedNode;
+  const firstDifference = raft.observer?.directories?.backups?.firstDifference;
+  expect(await firstDifference?.(nodeWith('a'), nodeWith('a', 'b'), 2)).toBeNull();
+  expect(await firstDifference?.(nodeWith('a', 'b'), nodeWith('a'), 2)).toBe(2);
 });
