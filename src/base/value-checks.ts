@@ -74,3 +74,9 @@ export function foundText(value: unknown): string {
   if (typeof value === 'number' || typeof value === 'bigint') return String(value);
   return (JSON.stringify(value) ?? String(value)).slice(0, 80);
 }
+
+/** Unwraps a module's default export, also from `module.exports = value` and `exports.default = value`. */
+export function defaultExportOf(exports: unknown): unknown {
+  const inner = isRecord(exports) && Object.hasOwn(exports, 'default') ? exports['default'] : exports;
+  return inner === exports ? exports : defaultExportOf(inner);
+}

@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { asChaosError, UsageError } from '../base/errors.ts';
 import { withWatchdog } from '../base/real/watchdog.ts';
+import { defaultExportOf } from '../base/value-checks.ts';
 
 /** This package's modules, keyed by import specifier and by file. User modules receive these instances instead of loading their own copies. */
 export async function ownModules(): Promise<ReadonlyMap<string, object>> {
@@ -45,7 +46,7 @@ export async function loadModule(option: string, path: string): Promise<unknown>
   }
   // Look for an own `default` property. If the module has no default export, the loader makes `.default` fall back to the module object itself, which
   // would hide the mistake.
-  if (Object.hasOwn(loaded, 'default')) return (loaded as { readonly default: unknown }).default;
+  if (Object.hasOwn(loaded, 'default')) return defaultExportOf(loaded);
   throw new UsageError('bad-module', `${option} ${path} has no default export`, {
     remedy: `End it with \`export default ${definers[option] ?? 'defineWorkload'}({ ... })\`.`,
   });

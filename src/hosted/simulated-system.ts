@@ -2,6 +2,7 @@ import { constants } from 'node:os';
 import type { Clock } from '../base/clock.ts';
 import type { RequestClient } from '../base/network.ts';
 import { httpRequestClient } from '../base/real/request-client.ts';
+import { defaultExportOf } from '../base/value-checks.ts';
 import { askedDefinition } from '../system/asked-definition.ts';
 import { defaultReadyTimeoutMs } from '../system/define-system.ts';
 import {
@@ -91,7 +92,7 @@ async function loadedOn(machine: SimulatedMachine, definition: SystemDefinition,
   const given = module?.ownModules;
   const { start } = machine;
   const program = new Program(machine, { file, start, arguments: [], environment: null, ...(given && { given }) });
-  const own = module === null ? definition : ((await program.run()) as { readonly default: SystemDefinition }).default;
+  const own = module === null ? definition : (defaultExportOf(await program.run()) as SystemDefinition);
   return { program, own };
 }
 

@@ -68,7 +68,8 @@ export const clock: NemesisKind = {
     ...drawTarget(random),
     ...(random.integer(1, 2) === 1 ? {} : { fault: random.pick(troubles) }),
     rate: String(random.pick([1.05, 1.2, 1.5, 2])),
-    jump: `${random.pick([1, 60, 3600])}s`,
+    // Only a jump that is shorter than the run makes a node live through the same times again.
+    jump: `${random.pick([1, 3, 3, 60, 3600])}s`,
   }),
 };
 

@@ -54,7 +54,7 @@ it.runIf(isLong)('is a failure, and no verdict in any file, if the report cannot
   expect(stdout).toBe('');
   expect(stderr).toContain('report.html');
   expect(status).toBe(255);
-  expect(files['junit.xml']).toContain('errors="2"');
+  expect(files['junit.xml']).toContain('errors="3"');
   expect(JSON.parse(files['results.json'] ?? '')).toMatchObject({ valid: 'unknown' });
 });
 

@@ -113,3 +113,13 @@ it('gives concurrent calls of runChaos their own workloads, whatever their names
     };
     expect(await Promise.all([verdict(false), verdict(true)])).toEqual([false, true]);
   }));
+
+it.each(['module.exports', 'exports.default'])('simulates a system that CommonJS exports as %s', (target) =>
+  withDirectory(async (directory) => {
+    const source = system('').replace(/^import (.*) from (.*);/, 'const $1 = require($2);');
+    writeFiles(directory, { 'system.cjs': source.replace('export default', `${target} =`) });
+    const where = ['--system', join(directory, 'system.cjs'), '--runs-dir', directory];
+    const { status, stderr } = await runHere([...simulated, ...where, '--nemesis', 'none', '--time-limit', '1']);
+    expect(status, stderr).toBe(0);
+  }),
+);

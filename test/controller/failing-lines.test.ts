@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { RunTally } from '../../src/controller/run-tally.ts';
 import { searchNodeLogs } from '../../src/controller/failing-lines.ts';
+import { RunTally } from '../../src/controller/run-tally.ts';
 
 it('does not blame a node for giving up on a disk that a fault has broken', () => {
   const tally = new RunTally();
