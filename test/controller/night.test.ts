@@ -290,6 +290,7 @@ describe('triage', () => {
       'All 3 runs of 1 test kept their promises. The night was stopped before its end.',
     );
     expect(summaryOf([])).toBe('No run was made. The night was stopped before its end.');
+    expect(triage({ ...facts, wasStopped: true }, [test('a')], [batch('a', 3, [])], []).valid).toBe('unknown');
   });
 
   it('names the parts that are missing from a merged night', () => {
@@ -297,6 +298,7 @@ describe('triage', () => {
       triage({ ...facts, missingParts }, [test('a')], [batch('a', 3, [])], []).summary;
     expect(merged(['2/4'])).toMatch(/promises\. Part 2\/4 of the night is missing\.$/);
     expect(merged(['2/4', '3/4'])).toMatch(/The parts 2\/4 and 3\/4 of the night are missing\.$/);
+    expect(triage({ ...facts, missingParts: ['2/4'] }, [test('a')], [batch('a', 3, [])], []).valid).toBe('unknown');
   });
 
   it('repeats a known failure, and keeps its rate from the earlier night', () => {

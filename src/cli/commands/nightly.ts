@@ -32,7 +32,7 @@ import { concludeNight } from '../night-result.ts';
 import { plannedTest, testsOf } from '../nightly-tests.ts';
 import { integerOption } from '../option-values.ts';
 import { addRunOptions, askedSystem, firstSeed, type RunArguments } from '../run-options.ts';
-import { exitStatus, exitStatusOf, interruptibly, Terminal } from '../terminal.ts';
+import { exitStatusOf, interruptibly, Terminal } from '../terminal.ts';
 
 interface NightlyArguments extends RunArguments {
   readonly budget: string;
@@ -93,7 +93,7 @@ async function nightlyCommand(given: NightlyArguments, command: Command): Promis
     const isWhole = !interrupted && night.plan.shard.count === 1;
     const result = concludeNight(terminal, { ...night, batches }, { isWhole, wasStopped: interrupted }, given);
     if (!interrupted) finishNight(night);
-    return interrupted && result.valid === true ? exitStatus.unknown : exitStatusOf(result.valid);
+    return exitStatusOf(result.valid);
   } finally {
     letGo();
   }

@@ -63,7 +63,8 @@ export function triage(
   return {
     format: 1,
     ...{ id, startedAt, endedAt, commit, versions, machines, command },
-    valid,
+    // A night that was stopped or lacks a part has not done what was asked.
+    valid: valid === true && (facts.wasStopped || missingParts.length > 0) ? 'unknown' : valid,
     summary: [
       summaryOf(valid, tests, groups, unjudged.length, [...disturbances.filter(brokeOff), ...disturbances]),
       ...gaps(tests.length === 0 ? [] : untried, facts),
