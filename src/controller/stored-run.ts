@@ -2,7 +2,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { asChaosError, ChaosError, UsageError, writeError } from '../base/errors.ts';
+import { AbortedError, asChaosError, ChaosError, UsageError, writeError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
 import type { DriverErrorValue } from '../checker/driver-errors.ts';
 import type { Results } from '../checker/verdict.ts';
@@ -238,10 +238,9 @@ function withFolder(error: ChaosError, folder: string): ChaosError {
   if (discardIfEmpty(folder)) return error;
   const kept = `The recorded part is in ${folder}.`;
   const remedy = error.remedy === undefined ? kept : `${error.remedy} ${kept}`;
-  return new (error instanceof UsageError ? UsageError : ChaosError)(error.code, error.message, {
-    remedy,
-    cause: error,
-  });
+  // The class decides the exit status.
+  const errorClass = [UsageError, AbortedError].find((each) => error instanceof each) ?? ChaosError;
+  return new errorClass(error.code, error.message, { remedy, cause: error });
 }
 
 /** The test's name, which is also its folder name under `runs/`. */

@@ -31,7 +31,9 @@ export function askedDefinition<Name extends keyof Answers>(
   }
   const [expected, is] = shapes[name];
   if (answer === undefined || is(answer)) return answer;
-  throw bad(`expected ${expected}, found ${JSON.stringify(answer)}`);
+  // JSON omits undefined values, such as that of an environment variable that is not set.
+  const [unset] = Object.entries(answer ?? {}).find(([, value]) => value === undefined) ?? [];
+  throw bad(`expected ${expected}, found ${unset === undefined ? JSON.stringify(answer) : `undefined for ${unset}`}`);
 }
 
 const isText = (value: unknown): boolean => typeof value === 'string';

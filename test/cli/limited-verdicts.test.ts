@@ -55,6 +55,16 @@ describe('a crash during the first start', () => {
   });
 });
 
+it('names the node whose readiness check never settles', async () => {
+  const { stderr } = await runSystem('nodes: 1, ready: { node: () => new Promise(() => {}), nodeTimeoutMs: 2000 }');
+  expect(stderr).toMatch(/n1 runs, but is not ready: .*no answer within 2000 ms/);
+});
+
+it('names a variable of the environment that is undefined', async () => {
+  const { status, stderr } = await runSystem("environment: () => ({ A: 'a', B: undefined })");
+  expect([status, stderr]).toEqual([254, expect.stringContaining('found undefined for B')]);
+});
+
 it('points runs/latest at the run if the package of the program is not the current folder', () =>
   withDirectory(async (directory) => {
     writeFiles(directory, { 'system.mjs': system('') });
@@ -75,6 +85,14 @@ describe('a bug in a client', () => {
   ])('is bad usage, and names its line: %s', async (methods, message) => {
     const { status, stderr } = await runSystem(client(methods));
     expect([status, stderr]).toEqual([254, expect.stringMatching(message)]);
+  });
+
+  it.each([
+    ['process.exit(0)', 2, /a client called process.exit at \S+system.mjs:7:/],
+    ["void Promise.reject(new Error('floating'))", 254, /a client failed at \S+system.mjs:7:.*floating/],
+  ])('that ends the simulated clients names its line: %s', async (code, expected, message) => {
+    const { status, stderr } = await runSystem(client(`add: async () => ${code}`));
+    expect([status, stderr]).toEqual([expected, expect.stringMatching(message)]);
   });
 
   it('is bad usage in a swarm too', async () => {

@@ -8,6 +8,7 @@ import type { VirtualLink } from '../../base/memory/link.ts';
 import { type HostPorts, type MemoryWorld, memoryWorld } from '../../base/memory/world.ts';
 import type { Address, ApiRequest, ApiResponse, RequestClient } from '../../base/network.ts';
 import { type Random, type RenewableRandom, renewableRandom } from '../../base/random.ts';
+import { isUserCode, locationsIn } from '../../base/real/call-stack.ts';
 import type { NodeConnection } from '../../checker/never-hit.ts';
 import type { BrokenRule } from '../../checker/protocol.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
@@ -380,12 +381,7 @@ export class SimCluster implements Cluster {
     const { simulateClients } = this.system;
     if (simulateClients === undefined) return;
     const getPlan = (): ClusterPlan => this.plan;
-    const fail = (error: Error): void =>
-      this.#fail(
-        new ChaosError('client-failed', `the clients of the system failed: ${lastLines(this.#clientLog)}`, {
-          cause: error,
-        }),
-      );
+    const fail = (error: Error): void => this.#fail(clientFailure(error, this.#clientLog));
     const machine: SimulatedMachine = {
       ...{ node: clientHost, start: 1, random: this.#random, trace: null, watch: null, reached: null, exit: fail },
       onTerminate: () => {},
@@ -428,7 +424,7 @@ export class SimCluster implements Cluster {
   async #poll(what: string, timeoutMs: number, look: () => Promise<unknown>): Promise<void> {
     let problem: unknown;
     const isReady = await pollUntil(this.clock, readyPollMs, deadlineAfter(this.clock, timeoutMs), () =>
-      look().then(
+      inTime(this.clock, timeoutMs, look()).then(
         () => true,
         (thrown: unknown) => {
           problem = thrown;
@@ -606,5 +602,17 @@ async function started(node: SimNode, clock: Clock, timeoutMs: number): Promise<
     if (error instanceof UsageError) throw error;
     if (node.state === 'dead') throw new ExitAtStart(`${node.name} did not start: ${node.log}`);
     throw new ChaosError('node-not-up', `${node.name} did not start within ready.nodeTimeoutMs: ${node.log}`);
+  });
+}
+
+/** Describes why the simulated process of the clients has ended: a call of `process.exit`, or an error that nothing caught. */
+function clientFailure(cause: Error, log: string): ChaosError {
+  const location = locationsIn(cause.stack ?? '').find(isUserCode);
+  const where = location === undefined ? '' : ` at ${location}`;
+  if (cause.message.endsWith('process.exit was called'))
+    return new AbortedError('exited', `a client called process.exit${where}`, { remedy: 'Throw an error instead.' });
+  return new UsageError('client-failed', `a client failed${where}: ${lastLines(log) || cause.message}`, {
+    remedy: "Await each promise in the system's module, and listen for the `error` events of its drivers.",
+    cause,
   });
 }
