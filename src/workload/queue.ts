@@ -30,12 +30,16 @@ interface Dequeue {
 }
 
 const pauseMs = 100;
+/** A drain gives up once the elements have come out this often on average, plus once for each node. */
+const maxDeliveries = 5;
 
 class QueueRun implements WorkloadRun {
   readonly #context: WorkloadContext;
   readonly next: WorkloadRun['next'] = mix([1, () => this.probe()], [1, () => this.#dequeue()]);
   #elements = 0;
   #attempts = 0;
+  /** How many more elements the current drain may take. */
+  #dequeuesLeft = 0;
   /** Dequeue operations with an unknown outcome, keyed by attempt. Each may have removed an element that no client has seen. */
   readonly #unknown = new Map<string, Invocation>();
 
@@ -57,7 +61,9 @@ class QueueRun implements WorkloadRun {
   /** Retries each dequeue with an unknown outcome until it succeeds, and drains the queue on every node. */
   async settle(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<void> {
     const { clock, random } = this.#context;
-    while (!deadline.isOver()) {
+    // A queue that never removes its elements would yield them until the deadline, and fill the history.
+    this.#dequeuesLeft = (maxDeliveries + nodes.length) * this.#elements + 1000;
+    while (!deadline.isOver() && this.#dequeuesLeft > 0) {
       for (const dequeue of [...this.#unknown.values()]) await perform(random.pick(nodes), dequeue);
       const wereEmpty = await Promise.all(nodes.map((node) => this.#empty(node, perform, deadline)));
       if (this.#unknown.size === 0 && wereEmpty.every((wasEmpty) => wasEmpty)) return;
@@ -67,10 +73,11 @@ class QueueRun implements WorkloadRun {
 
   /** Drains the queue through this node. Resolves to true if the queue was already empty. */
   async #empty(node: string, perform: Perform, deadline: Deadline): Promise<boolean> {
-    for (let taken = 0; !deadline.isOver(); taken++) {
+    for (let taken = 0; !deadline.isOver() && this.#dequeuesLeft > 0; taken++) {
       const { type, value } = await perform(node, this.#dequeue());
       if (type !== 'ok') return false;
       if (value === null) return taken === 0;
+      this.#dequeuesLeft--;
     }
     return false;
   }

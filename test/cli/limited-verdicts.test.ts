@@ -65,6 +65,14 @@ it('names a variable of the environment that is undefined', async () => {
   expect([status, stderr]).toEqual([254, expect.stringContaining('found undefined for B')]);
 });
 
+it('gives up on a queue that never removes its elements', async () => {
+  const fields = `nodes: 1, promises: () => ({ queue: 'at-least-once' }), clients: { queue: (node) => {
+    return { enqueue: () => node.get('/id'), dequeue: () => node.get('/id').then(() => 1) } } }`;
+  const { status, stdout } = await runSystem(fields, '--workload queue --nemesis none --time-limit 1 --rate 20');
+  expect([status, stdout]).toEqual([2, expect.stringContaining('the queue was not emptied')]);
+  expect(Number(/enqueued before \((\d+)\)/.exec(stdout)?.[1])).toBeLessThan(2000);
+});
+
 it('points runs/latest at the run if the package of the program is not the current folder', () =>
   withDirectory(async (directory) => {
     writeFiles(directory, { 'system.mjs': system('') });
