@@ -1,4 +1,4 @@
-import { nearestTo, UsageError } from '../base/errors.ts';
+import { didYouMean, nearestTo, UsageError } from '../base/errors.ts';
 import { seededRandom } from '../base/random.ts';
 import { foundText, isRecord } from '../base/value-checks.ts';
 import { createNemesis, hasTargets, kindNamed } from '../nemesis/spec.ts';
@@ -43,7 +43,7 @@ export function checkSystem(system: SystemDefinition, run: CheckedRun): void {
     const names = known.map(({ name, client = name }) => client);
     for (const name of Object.keys(system.clients)) refuseTypo(name, names);
   });
-  field('promises', () => checkPromises(system.promises?.(run.options) ?? {}, known));
+  field('promises', () => checkPromises(system.promises?.(run.options) ?? {}, known, system.clients));
   field('nodes', () => {
     if (run.backend !== 'docker' || !isProject(system.image) || system.nodes === undefined) return;
     const count = run.nodes.length - dependenciesOf(system).size;
@@ -58,16 +58,19 @@ function checkSurvives(spec: string, system: SystemDefinition, nodes: readonly s
   throw bad(`the nemesis ${name} needs administration.${takes}`, `Add that, or leave out ${name}.`);
 }
 
-function checkPromises(promised: unknown, known: readonly Workload[]): void {
+function checkPromises(promised: unknown, known: readonly Workload[], clients: object): void {
   if (!isRecord(promised)) {
     throw bad(`it returned ${foundText(promised)}`, "Return models by workload, such as { set: 'eventual' }.");
   }
   for (const [name, model] of Object.entries(promised)) {
-    refuseTypo(
-      name,
-      known.map((workload) => workload.name),
-    );
     const workload = known.find((each) => each.name === name);
+    if (workload === undefined && !Object.hasOwn(clients, name)) {
+      const names = known.map((each) => each.name);
+      throw bad(
+        `there is no workload ${name}`,
+        `${didYouMean(name, names)}If it is your own, name it with --workload FILE.`,
+      );
+    }
     const models = workload?.promises ?? [];
     if (workload === undefined || model === undefined || models.includes(String(model))) continue;
     throw models.length === 0

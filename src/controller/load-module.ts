@@ -46,7 +46,8 @@ export async function loadModule(option: string, path: string): Promise<unknown>
   }
   // Look for an own `default` property. If the module has no default export, the loader makes `.default` fall back to the module object itself, which
   // would hide the mistake.
-  if (Object.hasOwn(loaded, 'default')) return defaultExportOf(loaded);
+  const isCommonJs = /\.c[jt]s$/.test(file) && !('__esModule' in loaded);
+  if (Object.hasOwn(loaded, 'default') || isCommonJs) return defaultExportOf(loaded);
   throw new UsageError('bad-module', `${option} ${path} has no default export`, {
     remedy: `End it with \`export default ${definers[option] ?? 'defineWorkload'}({ ... })\`.`,
   });

@@ -6,6 +6,7 @@ import { type Cluster, servingNodes } from '../cluster/cluster.ts';
 import { restoreMembership } from '../cluster/membership.ts';
 import { nodeStatus } from '../cluster/status.ts';
 import type { Completion } from '../system/tested-node.ts';
+import { clientBugCode } from '../workload/client-bugs.ts';
 import type { Perform, WorkloadRun } from '../workload/workload.ts';
 import type { RecordOperation } from './clients.ts';
 import type { CrashState, CrashWatch } from './crash-watch.ts';
@@ -53,6 +54,10 @@ export async function awaitRecovery(
     if (last.type === 'fail' && last.error?.code === 'declined') {
       declining.push(node);
       return sinceStartMs();
+    }
+    if (last.error?.code === clientBugCode) {
+      const remedy = "Correct the client in the system's module.";
+      throw new UsageError(clientBugCode, `the client of ${node} has a bug: ${last.error.message}`, { remedy });
     }
     const output = await cluster.lastWords(node).catch(() => '');
     silent[node] = {

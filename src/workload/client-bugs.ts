@@ -2,7 +2,7 @@ import { isUserCode, locationsIn } from '../base/real/call-stack.ts';
 import type { OperationError } from '../history/operation.ts';
 
 /** The error code of an operation whose client threw a ReferenceError or TypeError in its own code. */
-const clientBugCode = 'client-bug';
+export const clientBugCode = 'client-bug';
 
 /** Describes a programming error in a client, with its source line. Returns null for any other error, such as one of a driver or of `fetch`. */
 export function clientBugOf(thrown: unknown): OperationError | null {

@@ -103,6 +103,12 @@ describe('a bug in a client', () => {
     expect([status, stderr]).toEqual([expected, expect.stringMatching(message)]);
   });
 
+  it('is not blamed on the system if it shows only later', async () => {
+    const late = `add: (key, value) => (value > 9 ? node.gett(key) : node.get('/add/' + key + '/' + value))`;
+    const { status, stderr } = await runSystem(`${client(late)}, promises: () => ({ set: 'eventual' })`);
+    expect([status, stderr]).toEqual([254, expect.stringContaining('node.gett is not a function')]);
+  });
+
   it('is bad usage in a swarm too', async () => {
     expect((await runSystem(client('add: (key) => nod.get(key)'), '--seeds 2')).status).toBe(254);
   });

@@ -149,6 +149,7 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
     await expectVerdict(probe(lagging), false);
     await expectVerdict(probe(`${lagging}, promises: () => ({ set: 'eventual' })`), true);
     await expectRefused(probe(`promises: () => ({ request: 'eventual' })`), 'Did you mean requests?');
+    await expectRefused(probe(`promises: () => ({ orders: 'eventual' })`), 'no workload orders');
     await expectRefused(probe(`promises: () => ({ set: 'evntual' })`), 'no model evntual');
   },
   survives: async ({ probe, backend }) => {

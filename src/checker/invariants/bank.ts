@@ -1,3 +1,4 @@
+import { recordOf } from '../../base/value-checks.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
 import { type Anomaly, type CheckerResult, citing, counted, enumeration, Findings } from '../verdict.ts';
 import { callsOf, type Vocabulary } from '../vocabulary.ts';
@@ -19,7 +20,7 @@ import {
 export interface BankOptions extends Pick<ConvergenceOptions, 'linearizable'> {
   /** The sum of all balances. Defaults to the total in the first read. */
   readonly total?: Numeric;
-  /** The names of all accounts. Defaults to the accounts in the first read. */
+  /** The names of all accounts. Defaults to the accounts in the first read and in the transfers. */
   readonly accounts?: readonly string[];
   readonly negativeBalances?: boolean;
 }
@@ -56,11 +57,16 @@ export function checkBank(history: readonly Operation[], options: BankOptions = 
   if (first === undefined) {
     return { valid: 'unknown', reason: 'no read of the balances succeeded', anomalies: [], stats: { reads: 0 } };
   }
+  // A transfer may open an account.
+  const transferred = named(calls, 'transfer').flatMap(({ invocation }) => {
+    const { from, to } = recordOf(invocation.value);
+    return [from, to].filter((account) => account !== undefined).map(String);
+  });
   const expected: Expected = {
     first: first.read,
     total: options.total === undefined ? first.total : plus(options.total, 0),
     isGiven: options.total !== undefined,
-    accounts: new Set(options.accounts ?? first.balances.keys()),
+    accounts: new Set(options.accounts ?? [...first.balances.keys(), ...transferred]),
     negativeBalances: options.negativeBalances === true,
   };
   const findings = new Findings();

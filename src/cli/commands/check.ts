@@ -1,5 +1,5 @@
 import { existsSync, realpathSync } from 'node:fs';
-import { basename } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import type { Command } from 'commander';
 import { parseDurationMs } from '../../base/duration.ts';
 import { asChaosError, ChaosError, UsageError } from '../../base/errors.ts';
@@ -93,6 +93,8 @@ function judgeFile(path: string, given: CheckArguments, say: Warn): Judgement {
     warnings.push(warning);
     say(warning);
   };
+  if (basename(path) === 'history.jsonl' && existsSync(join(dirname(path), 'test.json')))
+    say(`this file does not state the guarantees of its run. To use them, check the folder: ${dirname(path)}`);
   const judge = ({ operations, format, lineOf }: HistoryStream): Judgement => {
     // Operations are only kept in memory if a report was requested. Otherwise, each one is checked as it is read, so the history can be arbitrarily
     // long.
