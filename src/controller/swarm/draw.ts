@@ -18,7 +18,6 @@ import { stepKinds } from '../../system/observer.ts';
 import { broadcast } from '../../workload/broadcast.ts';
 import { sessions } from '../../workload/sessions.ts';
 import { workloadsOf } from '../../workload/workloads.ts';
-import { usualNemeses } from '../default-plans.ts';
 import { completeOptions, defaultTimeLimitMs, type GivenOptions, type RunOptions } from '../options.ts';
 import { ownBug, ownSystem } from '../own-system.ts';
 import type { Mix } from './steering.ts';
@@ -219,8 +218,6 @@ interface DrawnFaults {
 /**
  * Chooses a run's nemeses and their options.
  *
- * A quarter of the runs of a system with dependencies get the default faults of a single run.
- *
  * If `isAlone` is set, the run gets a single nemesis. Its faults are often long enough to test that the system makes progress during a fault.
  *
  * Otherwise, the run gets one of these, as far as the system supports them:
@@ -233,9 +230,6 @@ function drawNemeses(
   random: Random,
   { system, kinds, nodeCount, timeLimitMs, isAlone }: DrawnFaults,
 ): readonly string[] {
-  // Random faults seldom lose the responses of a dependency, which the faults of a single run do first.
-  if (dependenciesOf(system).size > 0 && system.survives === undefined && random.fork('usual').integer(1, 4) === 1)
-    return usualNemeses(system, nodeCount, timeLimitMs, []);
   // The possible intervals between the starts of consecutive faults. Systems other than the built-in one get longer intervals. They may take a second
   // or more to elect a leader, so with more frequent faults they would never serve clients.
   // A lone node, or a Raft cluster of two, stops serving under any fault. It gets few and short faults, or too little would succeed to check it.
