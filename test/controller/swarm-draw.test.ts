@@ -137,3 +137,16 @@ it('draws options that a run accepts, for every size of a system with and withou
     }
   }
 });
+
+it('often loses responses of dependencies, unless the system says what it survives', () => {
+  const program = { simulate: async () => undefined, port: 80 };
+  const clients = { 'unique-ids': () => ({ generate: async () => 1 }) };
+  const runsLosingResponses = (more: object) => {
+    const definition = { ...program, name: 'small', clients, dependencies: { db: program, mail: program }, ...more };
+    return seeds
+      .map((seed) => drawOptions({ backend: 'sim', system: { module: './small.ts', definition } }, seed))
+      .filter(({ nemeses }) => nemeses.some((spec) => spec.startsWith('network:fault=answers:nodes=db+mail'))).length;
+  };
+  expect(runsLosingResponses({})).toBeGreaterThan(seeds.length / 5);
+  expect(runsLosingResponses({ survives: ['kill'] })).toBe(0);
+});

@@ -50,7 +50,10 @@ export function drawOptions(asked: GivenOptions, seed: number, mix: Mix = { faul
   const kinds = nemesisKinds.filter(
     (kind) => suits(kind, system) && !(given.leaseClockDrift != null && kind === clock),
   );
-  const nemeses = drawNemeses(ofFaults.fork('nemeses'), { system, kinds, nodeCount, timeLimitMs, isAlone });
+  const nemeses = [
+    ...(isAlone ? [] : drawLostResponses(ofFaults.fork('lost responses'), system, timeLimitMs)),
+    ...drawNemeses(ofFaults.fork('nemeses'), { system, kinds, nodeCount, timeLimitMs, isAlone }),
+  ];
   const rate = given.rate ?? drawnRate;
   const linkLatencyUs =
     given.linkLatencyUs ?? drawLinkLatencyUs(random.fork('link latency'), timing?.electionTimeoutMs[0]);
@@ -273,6 +276,16 @@ function drawNemeses(
   // second nemesis delays or reorders messages, because only then can an old leader's requests arrive after the next leader has taken over.
   const late = specOf(network.name, { fault: random.pick(['reorder', 'delay']), every: 1.2, for: 0.9 });
   return [[spec], [spec, random.pick(specs)], [spec, late]][random.integer(0, 2)] ?? [spec];
+}
+
+/**
+ * In a third of the runs, returns a nemesis that loses responses of the system's dependencies, as the default plans of single runs do. Unsafe retries
+ * are a common bug of services, and the other nemeses rarely expose them.
+ */
+function drawLostResponses(random: Random, system: SystemDefinition, timeLimitMs: number): readonly string[] {
+  const nodes = [...dependenciesOf(system).keys()].join('+');
+  if (nodes === '' || system.survives !== undefined || random.integer(1, 3) > 1) return [];
+  return [specOf(network.name, { fault: 'answers', nodes, every: timeLimitMs / 4000, for: timeLimitMs / 8000 })];
 }
 
 /** Chooses leadership transfers or membership changes. In half of the runs, a minority is down most of the time, which leaves a bare majority. */
