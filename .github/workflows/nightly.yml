@@ -86,6 +86,26 @@ jobs:
             bench/found/results
             runs/found
 
+  # A correct system that is not valid, or a broken one that is not invalid, fails the night.
+  accuracy:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    permissions: { contents: read }
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with: { persist-credentials: false }
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
+        with: { node-version: 24, package-manager-cache: false }
+      - name: Install PostgreSQL, and the compiler for the simulated Redis
+        run: sudo apt-get update && sudo apt-get install -y postgresql clang lld wasi-libc libclang-rt-dev-wasm32
+      - name: Check the verdicts of correct and broken systems
+        run: npm ci && npm run build && npm run redis && npm run accuracy
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        if: ${{ failure() }}
+        with:
+          name: accuracy
+          path: runs/accuracy
+
   # Simulated programs that use popular packages print what Node.js itself prints.
   packages:
     runs-on: ubuntu-latest

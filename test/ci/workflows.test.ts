@@ -34,6 +34,8 @@ const leftOut = {
   'Install the compiler for the simulated Redis, and micromamba for old versions of databases':
     'it changes the machine',
   'Find the bugs again': 'it takes hours, and a test of its own runs one simulated row',
+  'Install PostgreSQL, and the compiler for the simulated Redis': 'it changes the machine',
+  'Check the verdicts of correct and broken systems': 'it takes minutes, and test/accuracy.test.ts tests its runner',
   'Plant mistakes': 'it takes hours, and one of these tests plants a single one',
 };
 const runHere = [

@@ -1,0 +1,83 @@
+/**
+ * The systems of the accuracy suite. To add one, add an entry. Decide whether it is correct or broken before its first run.
+ *
+ * - `is`: `correct` (must be valid) or `broken` (must be invalid).
+ * - `system`, `option`, `workload`, `bug`: the options of `raft-chaos run` with these names. A case cannot set others, so it cannot be tuned.
+ * - `docker`: also run it in Docker, where it must get the same verdict. That is a single run, so a bug must not depend on luck.
+ * - `mayBeUnknown`: the reason why no history can prove the verdict. Without it, unknown is a wrong verdict.
+ * - `knownMiss`: the reason why a broken system is still valid. It counts as valid in the matrix, and fails the suite once it is found.
+ */
+export const cases = [
+  { is: 'correct', system: 'raft', docker: true },
+  { is: 'broken', system: 'raft', bug: 'stale-read', docker: true },
+  { is: 'broken', system: 'raft', bug: 'lost-ack' },
+  { is: 'broken', system: 'raft', bug: 'early-ack' },
+  { is: 'broken', system: 'raft', bug: 'half-applied' },
+  { is: 'broken', system: 'raft', bug: 'blind-retry' },
+
+  { is: 'correct', system: 'examples/register.ts' },
+  { is: 'correct', system: 'examples/counts.ts', option: 'read=for-update' },
+  { is: 'broken', system: 'examples/counts.ts', option: 'read=plain' },
+
+  styled('shop', 'ok-plain', 'requests'),
+  styled('shop', 'ok-202', 'requests', { docker: true }),
+  styled('shop', 'ok-409', 'requests'),
+  styled('shop', 'ok-429', 'requests'),
+  styled('shop', 'ok-cache', 'requests'),
+  styled('shop', 'ok-graceful', 'requests'),
+  styled('shop', 'ok-breaker', 'requests'),
+  styled('shop', 'ok-slow-start', 'requests'),
+  styled('supervised-shop', 'ok-crash-only', 'requests'),
+  styled('shop', 'bad-429', 'requests'),
+  styled('shop', 'bad-write-behind', 'requests', { docker: true }),
+  styled('shop', 'bad-resend', 'requests'),
+  styled('shop', 'bad-key-first', 'requests'),
+  styled('shop', 'bad-one-stale', 'requests'),
+  styled('shop', 'bad-double-submit', 'requests', { knownMiss: 'no workload sends a request twice (issue 50)' }),
+
+  styled('shop', 'ok-202-bank', 'bank'),
+  styled('shop', 'bad-bank-swallow', 'bank'),
+  styled('shop', 'bad-bank-stale', 'bank'),
+  styled('shop', 'bad-overdraft', 'bank', { knownMiss: 'no workload forbids negative balances (issue 50)' }),
+
+  styled('shop', 'ok-delayed-queue', 'queue'),
+  styled('shop', 'ok-visibility', 'queue', {
+    mayBeUnknown: 'a dequeue whose ack timed out may have removed its element',
+  }),
+  styled('shop', 'bad-pop', 'queue', {
+    mayBeUnknown: 'a dequeue that timed out may have delivered the missing element',
+  }),
+
+  styled('shop', 'ok-plain', 'lock'),
+  styled('shop', 'ok-lua-lock', 'lock'),
+  styled('shop', 'bad-lock', 'lock'),
+
+  styled('counts', 'ok-function', 'counter', { docker: true }),
+  styled('counts', 'ok-savepoint', 'counter'),
+  styled('counts', 'ok-nested', 'counter'),
+  styled('counts', 'bad-plain', 'counter', { docker: true }),
+  styled('counts', 'bad-audit', 'counter'),
+  styled('counts', 'bad-tenant', 'counter'),
+  styled('pglite-counts', 'ok-statement', 'counter'),
+  styled('pglite-counts', 'bad-retry', 'counter'),
+
+  styled('ids', 'ok-plain', 'unique-ids'),
+  styled('ids', 'bad-second-start', 'unique-ids'),
+  styled('ids', 'bad-third-start', 'unique-ids'),
+  styled('ids', 'bad-log-line', 'unique-ids'),
+  styled('files', 'ok-plain', 'set'),
+  styled('files', 'bad-no-sync', 'set'),
+  { is: 'correct', system: pathOf('import-method') },
+  { is: 'correct', system: pathOf('memory'), workload: 'bank' },
+  { is: 'broken', system: pathOf('forgetful'), workload: 'register' },
+];
+
+/** Returns the case for a style of a system in systems/. Styles whose name starts with `ok-` are correct. */
+function styled(name, style, workload, more = {}) {
+  const is = style.startsWith('ok-') ? 'correct' : 'broken';
+  return { is, system: pathOf(name), option: `style=${style}`, workload, ...more };
+}
+
+function pathOf(name) {
+  return `bench/accuracy/systems/${name}.mjs`;
+}
