@@ -114,8 +114,8 @@ export class ProgramModules {
     return this.#modules[file]?.exports;
   }
 
-  /** Loads a module as `import` does, and resolves to its namespace. */
-  async import(id: string, importer: string): Promise<unknown> {
+  /** Loads a module as `import` does, and resolves to its namespace. Rejects with a SyntaxError if an ES module lacks one of `names`. */
+  async import(id: string, importer: string, names: readonly string[] = []): Promise<unknown> {
     const known = this.#known(id);
     if (known !== undefined) return this.#namespaceOf(known, importer);
     const file = this.#resolve(id, importer);
@@ -132,6 +132,11 @@ export class ProgramModules {
       if (own !== undefined) own.waitsFor = file;
       await loading.done;
       if (own !== undefined) own.waitsFor = null;
+      const missing = names.find((name) => !Object.hasOwn(this.#modules[file]?.exports ?? {}, name));
+      if (missing !== undefined)
+        throw new SyntaxError(
+          `The requested module '${id}' does not provide an export named '${missing}' (${importer})`,
+        );
     }
     return this.#modules[file]?.exports;
   }
@@ -223,7 +228,8 @@ export class ProgramModules {
       reported.add(line);
       reached(`${basename(filename)}:${line}`);
     };
-    const importOther = (id: string): Promise<unknown> => this.import(id, filename);
+    const importOther = (id: string, names?: unknown): Promise<unknown> =>
+      this.import(id, filename, Array.isArray(names) ? names : []);
     const resolveOther = (id: string): string => pathToFileURL(this.#resolve(id, filename)).href;
     return Reflect.apply(code, exports, [exports, require, module, filename, path, importOther, resolveOther, report]);
   }

@@ -27,7 +27,9 @@ interface Untranslated {
  * user's processes.
  */
 export function translatedCode(file: Untranslated, isWatched: boolean): string {
-  const babel = { plugins: isWatched ? [watchBlocks] : [], ...(file.isScript && { sourceType: 'script' }) };
+  // TypeScript may import types, which no module exports at run time.
+  const plugins = isWatched ? [watchBlocks, ...(file.async && !file.ts ? [checkImports] : [])] : [];
+  const babel = { plugins, ...(file.isScript && { sourceType: 'script' }) };
   const translate = (): string => requireParsed(translator.transform({ ...file, babel }), file.filename);
   const folder = translationFolder();
   if (folder === null) return translate();
@@ -99,6 +101,30 @@ function watchBlocks({ template }: Babel): object {
       BlockStatement: ({ node: { loc, body } }: BlockPath) => {
         const first = loc && report(loc.start.line);
         if (first !== undefined) body.unshift(first);
+      },
+    },
+  };
+}
+
+interface ImportPath {
+  readonly node: {
+    readonly source: { readonly value: string };
+    readonly specifiers: readonly { readonly type: string; readonly imported?: { name?: string; value?: string } }[];
+  };
+  insertAfter(statement: object): void;
+}
+
+/** A Babel plugin that passes the names of each import to the loader, which fails like Node.js if one is not exported. */
+function checkImports({ template }: Babel): object {
+  return {
+    visitor: {
+      ImportDeclaration: (path: ImportPath) => {
+        const named = path.node.specifiers.filter(({ type }) => type !== 'ImportNamespaceSpecifier');
+        const names = named.map(({ imported }) => imported?.name ?? imported?.value ?? 'default');
+        if (names.length === 0 || !path.node.source.value.startsWith('.')) return;
+        path.insertAfter(
+          template.statement.ast(`await jitiImport(...${JSON.stringify([path.node.source.value, names])});`),
+        );
       },
     },
   };

@@ -15,8 +15,8 @@ describe.skipIf(!(await needsDocker()))('the end of a run on Docker', () => {
       await new Promise((resolve) => setTimeout(resolve, 1000));
       running.kill('SIGINT');
       const { status, stdout } = await running.finished;
-      expect(stdout).toContain('VALID');
-      expect(status).toBe(0);
+      expect(stdout).toMatch(/^UNKNOWN.*stopped by a signal/);
+      expect(status).toBe(2);
       expect(leftoversIn(join(runs, 'latest'))).toEqual([]);
     });
   });

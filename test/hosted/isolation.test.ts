@@ -96,6 +96,20 @@ it.each(['broken.mjs', 'broken.ts', 'broken.cjs'])('fails on the syntax error in
   ),
 );
 
+it('fails on the import of a name that is not exported', () =>
+  withService(
+    {
+      'lib.mjs': 'export let some;',
+      'user.mjs': "import { some, other } from './lib.mjs';",
+      'server.cjs': serverOf("import('./user.mjs'); const extra = () => 0;"),
+    },
+    async (args) => {
+      const { status, stdout, stderr } = await runHere(args);
+      expect(stdout + stderr).toContain("does not provide an export named 'other'");
+      expect(status).not.toBe(0);
+    },
+  ));
+
 it('shows both copies of the module the same variables, and stores them for replay without secrets', () => {
   const fields = `environment: () => ({ SHOWN: process.env.LATE }),
     clients: { 'unique-ids': (node) => ({ generate: async () => [await node.get('/'), MODE, API_TOKEN?.length].join() }) }`;
