@@ -237,7 +237,7 @@ function drawNemeses(
   // or more to elect a leader, so with more frequent faults they would never serve clients.
   // A lone node, or a Raft cluster of two, stops serving under any fault. It gets few and short faults, or too little would succeed to check it.
   const machineCount = nodeCount + dependenciesOf(system).size;
-  const isFragile = machineCount <= (system === ownSystem ? 2 : 1);
+  const isFragile = nodeCount <= (system === ownSystem ? 2 : 1);
   const periodsMs = system === ownSystem && !isFragile ? [600, 1200, 2000, 5000] : [2000, 5000];
   const feasible = kinds.flatMap((kind) => {
     if (kind.needsSeveralNodes && machineCount < 2) return [];
