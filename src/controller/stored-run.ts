@@ -310,10 +310,12 @@ class Recorder {
   }
 
   begin({ facts, originNs, traceOffsetsNs }: RunStart): void {
+    // A simulation starts at once, and `Date` may show its virtual time here.
+    const startedAt = this.#cluster.backend === 'sim' ? this.test.startedAt : new Date().toISOString();
     this.test = {
       ...this.test,
       ...environmentOf(this.#request.options),
-      startedAt: new Date().toISOString(),
+      startedAt,
       cluster: facts,
       traceOffsetsNs,
     };

@@ -79,6 +79,8 @@ it('points runs/latest at the run if the package of the program is not the curre
     const args = [...simulated, '--system', './system.mjs', '--nemesis', 'none', '--time-limit', '1', '--json'];
     const { folder } = JSON.parse((await run(args, {}, directory)).stdout);
     expect(realpathSync(join(directory, 'runs/latest'))).toBe(realpathSync(folder));
+    const { startedAt } = JSON.parse(readFileSync(join(folder, 'test.json'), 'utf8'));
+    expect(Math.abs(Date.now() - Date.parse(startedAt))).toBeLessThan(600_000);
   }));
 
 describe('a bug in a client', () => {
