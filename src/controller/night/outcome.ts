@@ -130,6 +130,8 @@ function outcomeOfSwarm(
 ): Outcome {
   const invalid = notValid.filter(({ valid }) => valid === false);
   const disturbed = notValid.filter(({ valid }) => valid !== false);
+  // A kind of fault that had no effect in one batch usually has one in the next.
+  const lasting = warnings.map(({ sentence }) => sentence).filter((sentence) => !sentence.endsWith(' took effect'));
   return {
     ...nothing,
     valid: made - notValid.length,
@@ -146,7 +148,7 @@ function outcomeOfSwarm(
       remedy: null,
       runs: 1,
     })),
-    ...(warnings.length > 0 && { warnings: warnings.map(({ sentence }) => sentence) }),
+    ...(lasting.length > 0 && { warnings: lasting }),
     wasCutShort: interrupted,
   };
 }
