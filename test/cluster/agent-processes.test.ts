@@ -92,6 +92,14 @@ describe('the processes that an agent finds', () => {
     expect(await sighted).toEqual({ pid: 40, paused: false, detail: 'S (sleeping)' });
   });
 
+  it('sees a frozen process as paused although it leaves the processor only while it is observed', async () => {
+    add(40, { state: 'D', wchan: '0' });
+    const sighted = nodeProcesses(proc).sight();
+    add(40, { state: 'D', wchan: '__refrigerator' });
+    switched(40, 2);
+    expect(await sighted).toMatchObject({ pid: 40, paused: true });
+  });
+
   it('also signals newly forked processes, and waits for all that are not frozen', async () => {
     add(40, {});
     add(41, { parent: 40, state: 'D', wchan: '__refrigerator' });

@@ -51,28 +51,27 @@ export function nodeProcesses(proc = '/proc', send: (pid: number, signal: NodeSi
           send(pid, signal);
           signalled.add(pid);
         }
-        const unmoved = found.filter((process) => !shows(process, signal) && frozenIn(proc, process) === null);
+        const unmoved = found.filter(
+          (process) => !shows(process, signal) && !isFrozen(process.state, readWaitChannel(proc, process.pid)),
+        );
         if (fresh.length === 0 && unmoved.length === 0) return signalled.size;
         if (deadline.isOver()) throw withoutEffect(signal, unmoved);
       }
     },
 
     sight: async () => {
-      const main = mainProcess(living(proc));
-      if (main === null) return null;
-      const { pid, state } = main;
-      const named = stateName(state);
-      if (state === 'T') return { pid, paused: true, detail: named };
-      const where = frozenIn(proc, main);
-      if (where !== null) return { pid, paused: true, detail: `frozen: ${named} in ${where}` };
-      if (state === 'R' || readWaitChannel(proc, pid) !== null) return { pid, paused: false, detail: named };
-      // The kernel does not say which function the process is blocked in (`/proc/PID/wchan`), so a frozen process looks like a sleeping one. Treat it
-      // as frozen if none of its threads is scheduled for a while.
+      const first = sightOnce(proc);
+      if (first === null || first.isCertain) return first?.sighting ?? null;
+      // Without a wait channel, a frozen process looks like a sleeping one. The kernel omits it while a process is still on a run queue, which
+      // a process that was just frozen may be on a busy machine. Some kernels always omit it: then a process is frozen if it is not scheduled.
+      const { pid, detail } = first.sighting;
       const before = switches(proc, pid);
       await sleep(activitySampleMs);
+      const second = sightOnce(proc);
+      if (second === null || second.isCertain) return second?.sighting ?? null;
       return switches(proc, pid) === before
-        ? { pid, paused: true, detail: `frozen: ${named}, not scheduled for ${activitySampleMs} ms` }
-        : { pid, paused: false, detail: named };
+        ? { pid, paused: true, detail: `frozen: ${detail}, not scheduled for ${activitySampleMs} ms` }
+        : second.sighting;
     },
 
     threads: () =>
@@ -105,6 +104,20 @@ export function nodeProcesses(proc = '/proc', send: (pid: number, signal: NodeSi
   };
 }
 
+/** Returns the state of the main process, and whether it proves that the process is paused or is not. Returns null if there is no such process. */
+function sightOnce(proc: string): { sighting: ProcessSighting; isCertain: boolean } | null {
+  const main = mainProcess(living(proc));
+  if (main === null) return null;
+  const { pid, state } = main;
+  const detail = stateName(state);
+  // Read once: two reads could disagree.
+  const where = readWaitChannel(proc, pid);
+  if (isFrozen(state, where)) {
+    return { sighting: { pid, paused: true, detail: `frozen: ${detail} in ${where}` }, isCertain: true };
+  }
+  return { sighting: { pid, paused: state === 'T', detail }, isCertain: 'RT'.includes(state) || where !== null };
+}
+
 /**
  * Returns the threads in a `/proc/PID/task` directory that may still run after SIGSTOP, meaning those that are not stopped, frozen or dead. A thread
  * in uninterruptible sleep stops before its next instruction. It is not waited for, because it may itself wait for a stopped child of `vfork`.
@@ -113,7 +126,9 @@ function movingThreads(threads: string): NodeProcess[] {
   return listOrEmpty(threads).flatMap((name) => {
     const stat = parseStat(readOrEmpty(`${threads}/${name}/stat`));
     const thread = { pid: Number(name), ...(stat ?? { state: 'X', parent: 0, startedTicks: '' }) };
-    return 'DTtXZ'.includes(thread.state) || frozenIn(threads, thread) !== null ? [] : [thread];
+    return 'DTtXZ'.includes(thread.state) || isFrozen(thread.state, readWaitChannel(threads, thread.pid))
+      ? []
+      : [thread];
   });
 }
 
@@ -164,17 +179,14 @@ function shows({ state }: NodeProcess, signal: NodeSignal): boolean {
 }
 
 /**
- * Returns the kernel function in which the cgroup freezer has parked a process, or null if the process is not frozen.
+ * Returns whether the cgroup freezer has parked a process, given its state and its wait channel.
  *
  * cgroup v2 parks it in `do_freezer_trap` (state S). cgroup v1 parks it in `__refrigerator` (state D), or in `do_signal_stop` if it was already
  * stopped. Since Linux 6.1, v1 can also freeze a process mid-sleep, which appears as state D in a function that normally has state S.
  */
-function frozenIn(proc: string, { pid, state }: NodeProcess): string | null {
-  if (state !== 'D' && state !== 'S') return null;
-  const where = readWaitChannel(proc, pid);
-  if (where === null) return null;
-  const isFrozen = inFreezer.test(where) || (state === 'D' && inInterruptibleSleep.test(where));
-  return isFrozen ? where : null;
+function isFrozen(state: string, where: string | null): boolean {
+  if ((state !== 'D' && state !== 'S') || where === null) return false;
+  return inFreezer.test(where) || (state === 'D' && inInterruptibleSleep.test(where));
 }
 
 const inFreezer = /^(__refrigerator|do_signal_stop|do_freezer_trap|get_signal)\b/;
