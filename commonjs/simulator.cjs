@@ -1,1 +1,1 @@
-module.exports = require('./load.cjs')('../dist/base/index.js');
+module.exports = require('./load.cjs')('../dist/simulator/index.js');

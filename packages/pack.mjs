@@ -11,7 +11,7 @@ const main = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 const parts = ['raft', 'checker', 'model', 'simulator'];
 
 // Makes the files of an empty PostgreSQL server, which are published because that takes seconds.
-const { keepEmptyServer } = await import('../dist/databases/postgres/data.js');
+const { keepEmptyServer } = await import('../dist/simulator/databases/postgres/data.js');
 await keepEmptyServer();
 
 const target = resolve(process.argv[2] ?? join(root, 'packages'));

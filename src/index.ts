@@ -7,12 +7,12 @@ export {
   type Setting,
   type Settings,
 } from './controller/config.ts';
-export { type PostgresOptions, postgres } from './databases/postgres.ts';
-export { type RedisSettings, redis } from './databases/redis.ts';
 export { defineNemesis, type NemesisDefinition, type OwnFault } from './nemesis/define-nemesis.ts';
 export { defineSchedule, type ScheduledFault } from './nemesis/written-schedule.ts';
 export { type ChaosResult, runChaos } from './run-chaos.ts';
 export type { ChaosOptions } from './run-from-options.ts';
+export { type PostgresOptions, postgres } from './simulator/databases/postgres.ts';
+export { type RedisSettings, redis } from './simulator/databases/redis.ts';
 export { clientProgram } from './system/client-program.ts';
 export { defineSystem } from './system/define-system.ts';
 export type {

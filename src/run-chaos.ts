@@ -41,7 +41,7 @@ async function outcomeOf({ say = () => undefined, ...options }: ChaosOptions): P
   // Load the harness lazily, because test files that only define a system do not need it.
   if (typeof options.system !== 'string' || typeof options.workload === 'object')
     return (await import('./run-chaos-worker.ts')).default(options, say);
-  const { Subprocess } = await import('./base/real/subprocess.ts');
+  const { Subprocess } = await import('./base/subprocess/subprocess.ts');
   const subprocess = new Subprocess({ execArgv: [] });
   try {
     return await subprocess.call(new URL('./run-chaos-worker.js', import.meta.url), options, say);

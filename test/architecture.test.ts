@@ -13,8 +13,7 @@ const layers = [
   'checker',
   'raft',
   'system',
-  'hosted',
-  'databases',
+  'simulator',
   'node',
   'model',
   'cluster',
@@ -28,7 +27,7 @@ const layers = [
 ];
 
 /** Folders whose code has no world: it is given everything and returns everything. */
-const pure = ['raft/protocol', 'checker', 'node/rules', 'model', 'base/*', 'history/*'];
+const pure = ['raft/protocol', 'checker', 'node/rules', 'model', 'base/*', 'base/ports', 'history'];
 /** Threads are the world's; so is whoever serves a page. */
 const impure = ['history/source.ts', 'history/file-sink.ts', 'model/parallel/', 'model/explorer/'];
 
@@ -73,10 +72,10 @@ describe('layers', () => {
     expect(pageAt('ARCHITECTURE.md').replaceAll('\n', ' ')).toContain(`in the order ${layers.join(', ')}.`);
   });
 
-  it('lets only what simulates know of the world in memory', () => {
-    const knowing = files.filter((file) => importedFiles(file).some((imported) => imported.startsWith('base/memory/')));
-    expect(knowing.filter((file) => !/^(base\/index\.ts|base\/memory\/|cluster\/sim\/)/.test(file))).toEqual([]);
-    expect(knowing).toContain('cluster/sim/sim-cluster.ts');
+  it('gives only the simulator and its backend access to simulated hosts', () => {
+    const importers = files.filter((file) => importedFiles(file).some((name) => name.startsWith('simulator/world/')));
+    expect(importers.filter((file) => !/^(simulator\/(index\.ts|world\/)|cluster\/sim\/)/.test(file))).toEqual([]);
+    expect(importers).toContain('cluster/sim/sim-cluster.ts');
   });
 
   it('shows our own node to the harness through few doors', () => {

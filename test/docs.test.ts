@@ -13,7 +13,7 @@ import { nightFiles } from '../src/controller/night/night-folder.ts';
 import { runFiles } from '../src/controller/run-folder.ts';
 import { raftProperties } from '../src/model/raft/properties.ts';
 import { defaultScope } from '../src/model/raft/scope.ts';
-import { shapes } from '../src/nemesis/partition-shapes.ts';
+import { shapes } from '../src/nemesis/faults/partition-shapes.ts';
 import { scheduleOptions } from '../src/nemesis/schedule.ts';
 import { nemesisKinds } from '../src/nemesis/spec.ts';
 import { targets } from '../src/nemesis/targets.ts';
@@ -59,7 +59,7 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
     'folders of sources': [(page) => captured(page, /^src\/(\w+)\/ /gm), foldersIn('src')],
   },
   'docs/running.md': {
-    delays: [table('| field |'), fieldsOf('checker/machine.ts', 'MachineLoadValue')],
+    delays: [table('| field |'), fieldsOf('checker/health/machine.ts', 'MachineLoadValue')],
   },
   'docs/checkers.md': {
     models: [table('| model |'), models.flatMap(({ name, aliases }) => [name, ...aliases])],

@@ -11,7 +11,7 @@ const entries: Readonly<Record<string, string>> = {
   checker: 'checker/index.ts',
   model: 'model/index.ts',
   raft: 'raft/index.ts',
-  simulator: 'base/index.ts',
+  simulator: 'simulator/index.ts',
 };
 
 const isExported = (name: string, entry: string): boolean =>

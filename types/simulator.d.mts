@@ -1,1 +1,1 @@
-export * from './dist/base/index.js';
+export * from './dist/simulator/index.js';

@@ -12,11 +12,11 @@ import { execFile, execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, parse } from 'node:path';
-import { memoryWorld } from '../../dist/base/memory/world.js';
 import { seededRandom } from '../../dist/base/random.js';
-import { postgres } from '../../dist/databases/postgres.js';
-import { redis } from '../../dist/databases/redis.js';
-import { Program } from '../../dist/hosted/program.js';
+import { postgres } from '../../dist/simulator/databases/postgres.js';
+import { redis } from '../../dist/simulator/databases/redis.js';
+import { Program } from '../../dist/simulator/nodejs/program.js';
+import { memoryWorld } from '../../dist/simulator/world/world.js';
 import { startPostgres, startRedis } from './servers.mjs';
 
 const source = import.meta.dirname;

@@ -31,7 +31,7 @@ const [name = 'broadcasts', dist = join(import.meta.dirname, '../../dist')] = pr
 const load = loads[name];
 if (load === undefined) throw new Error(`the loads are ${Object.keys(loads).join(', ')}`);
 const imported = (path) => import(pathToFileURL(resolve(dist, path)).href);
-const { memoryWorld } = await imported('base/memory/world.js');
+const { memoryWorld } = await imported('simulator/world/world.js');
 const { Raft } = await imported('raft/index.js');
 
 const world = memoryWorld(1);

@@ -11,12 +11,12 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { Interrupt } from '../../dist/base/interrupt.js';
-import { EventQueue } from '../../dist/base/memory/event-queue.js';
 import { seededRandom } from '../../dist/base/random.js';
 import { completeOptions } from '../../dist/controller/options.js';
 import { executeRun } from '../../dist/controller/run.js';
 import { createSimulation } from '../../dist/controller/simulation.js';
 import { HistoryWriter } from '../../dist/history/writer.js';
+import { EventQueue } from '../../dist/simulator/world/event-queue.js';
 
 // The list is fixed, so that figures of different commits can be compared.
 const nemeses = 'partition pause kill power network disk clock membership transfer upgrade restart'.split(' ');

@@ -3,10 +3,10 @@
  * `history.jsonl` file. A checker is a pure function of a history.
  */
 export { ChaosError, UsageError } from '../base/errors.ts';
-export { EdnHistoryParser, JsonHistoryParser } from '../history/edn-history.ts';
+export { EdnHistoryParser, JsonHistoryParser } from '../history/formats/edn-history.ts';
+export { JepsenLinesParser } from '../history/formats/jepsen-lines.ts';
+export { JsonlParser } from '../history/formats/jsonl.ts';
 export type { ReadHistory } from '../history/history-builder.ts';
-export { JepsenLinesParser } from '../history/jepsen-lines.ts';
-export { JsonlParser } from '../history/jsonl.ts';
 export type {
   BroadcastValue,
   DeliveriesValue,
@@ -16,14 +16,16 @@ export type {
   OperationType,
 } from '../history/operation.ts';
 export { type Pair, pairOperations } from '../history/operation.ts';
-export { type AvailabilityOptions, checkAvailability } from './availability.ts';
 export type { Budget } from './budget.ts';
 export { type Checker, composed, independently, splitByKey } from './compose.ts';
 export { anomalyNames } from './elle/anomalies.ts';
 export { checkListAppend, checkRwRegister, type RegisterOptions } from './elle/check.ts';
 export { type Boundary, boundaryOf, consistencyModelNames } from './elle/models.ts';
 export type { TransactionOptions } from './elle/request.ts';
-export { faultsOf } from './faults.ts';
+export { type AvailabilityOptions, checkAvailability } from './health/availability.ts';
+export { faultsOf } from './health/faults.ts';
+export { checkLogs, crashPatterns, type LogPattern, type NodeLog } from './health/log-patterns.ts';
+export { checkProgress } from './health/progress.ts';
 export { type BankOptions, checkBank } from './invariants/bank.ts';
 export { checkCounter } from './invariants/counter.ts';
 export { checkLongFork, type LongForkOptions } from './invariants/long-fork.ts';
@@ -59,12 +61,10 @@ export {
   type SequentialModel,
 } from './linearizability/model.ts';
 export { checkRegister } from './linearizability/register.ts';
-export { type LinearizationResult, search } from './linearizability/search.ts';
+export { type LinearizationResult, search } from './linearizability/search/search.ts';
 export { linearizationFault } from './linearizability/verify.ts';
 export { findWitness, type Witness } from './linearizability/witness.ts';
-export { checkLogs, crashPatterns, type LogPattern, type NodeLog } from './log-patterns.ts';
 export { type BrokenPromise, type ClientCall, ownPromise } from './own-promise.ts';
-export { checkProgress } from './progress.ts';
 export { checkTotalOrder } from './total-order.ts';
 export {
   type Anomaly,

@@ -1,8 +1,8 @@
 import type { Operation } from '../history/operation.ts';
-import { withEnoughInHistory } from './amount.ts';
 import { type Checker, guarded } from './compose.ts';
+import { withEnoughInHistory } from './health/amount.ts';
+import type { MachineLoad } from './health/machine.ts';
 import { cutInTheMiddle } from './linearizability/values.ts';
-import type { MachineLoad } from './machine.ts';
 import { Overview, overviewOf } from './overview.ts';
 import { causesFirst } from './protocol.ts';
 import {

@@ -1,7 +1,7 @@
 import { entryOf } from '../base/multimap.ts';
 import type { Operation, OperationError } from '../history/operation.ts';
-import { faultsOf } from './faults.ts';
-import { isUnsent } from './unsent.ts';
+import { faultsOf } from './health/faults.ts';
+import { isUnsent } from './health/unsent.ts';
 import type { FaultRecord } from './verdict.ts';
 
 /** The names of operations that a node serves locally, without contacting other nodes. Their success says nothing about the system as a whole. */

@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 import { url as debuggerUrl } from 'node:inspector';
 import { endingSignals } from '../base/interrupt.ts';
-import { Subprocess } from '../base/real/subprocess.ts';
-import { guardExit } from '../base/real/watchdog.ts';
+import { Subprocess } from '../base/subprocess/subprocess.ts';
+import { guardExit } from '../base/subprocess/watchdog.ts';
 
 const args = process.argv.slice(2);
 const allowExit = guardExit();

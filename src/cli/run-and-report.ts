@@ -1,7 +1,7 @@
 import { join, relative } from 'node:path';
 import { asChaosError, type ChaosError } from '../base/errors.ts';
 import { shellWord } from '../base/shown-text.ts';
-import { effectInWords } from '../checker/faults.ts';
+import { effectInWords } from '../checker/health/faults.ts';
 import { established } from '../checker/judge.ts';
 import { counted, unjudged } from '../checker/verdict.ts';
 import type { DetachedNode } from '../cluster/cluster.ts';

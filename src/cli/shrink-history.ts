@@ -5,7 +5,7 @@ import { shellWord } from '../base/shown-text.ts';
 import { counted, type Results } from '../checker/verdict.ts';
 import { makeDirectories, runFiles, type TestRecord, writeRunFile, writeRunJson } from '../controller/run-folder.ts';
 import { type SmallerHistory, smallerHistory } from '../controller/shrink/smaller-history.ts';
-import type { HistoryFormat } from '../history/format.ts';
+import type { HistoryFormat } from '../history/formats/format.ts';
 import { clientPairs, type Operation } from '../history/operation.ts';
 import { formatOperation } from '../history/writer.ts';
 import { renderHistoryReport } from '../report/history-page.ts';

@@ -5,7 +5,7 @@ import type { LoopbackServer } from '../base/real/loopback-server.ts';
 import { visible, visibleLines } from '../base/shown-text.ts';
 import type { Validity } from '../checker/verdict.ts';
 import { isStop } from '../controller/harness-failure.ts';
-import { withoutBigints } from '../history/json.ts';
+import { withoutBigints } from '../history/formats/json.ts';
 
 /** The interval in milliseconds between status lines when the output goes to a log, as in CI. */
 const logEveryMs = 10_000;

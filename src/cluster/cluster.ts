@@ -1,10 +1,16 @@
-import type { Clock } from '../base/clock.ts';
-import type { ClockChange, DiskCounters, DiskImpairment, LinkCondition, LinkTraffic } from '../base/conditions.ts';
 import type { Callback } from '../base/errors.ts';
-import type { Address, ApiRequest, ApiResponse } from '../base/network.ts';
-import type { ExitCause } from '../checker/crashes.ts';
-import type { MachineLoadValue } from '../checker/machine.ts';
-import type { NodeConnection } from '../checker/never-hit.ts';
+import type { Clock } from '../base/ports/clock.ts';
+import type {
+  ClockChange,
+  DiskCounters,
+  DiskImpairment,
+  LinkCondition,
+  LinkTraffic,
+} from '../base/ports/conditions.ts';
+import type { Address, ApiRequest, ApiResponse } from '../base/ports/network.ts';
+import type { ExitCause } from '../checker/health/crashes.ts';
+import type { MachineLoadValue } from '../checker/health/machine.ts';
+import type { NodeConnection } from '../checker/health/never-hit.ts';
 import type { BrokenRule } from '../checker/protocol.ts';
 import { type ClusterPlan, dependenciesOf, type SystemDefinition, survives } from '../system/definition.ts';
 import type { FlippedBit, TakenStep } from '../system/observer.ts';

@@ -1,5 +1,5 @@
 import { present } from '../base/assert.ts';
-import type { Clock } from '../base/clock.ts';
+import type { Clock } from '../base/ports/clock.ts';
 import type { Echoes } from './cluster.ts';
 
 const sendEveryMs = 5;

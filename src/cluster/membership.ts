@@ -1,5 +1,5 @@
-import { deadlineAfter, pollUntil } from '../base/clock.ts';
 import { ChaosError, failure, type Outcome, success } from '../base/errors.ts';
+import { deadlineAfter, pollUntil } from '../base/ports/clock.ts';
 import type { Administration, PlannedNode } from '../system/definition.ts';
 import { TestedNode } from '../system/tested-node.ts';
 import { type Cluster, servingNodes } from './cluster.ts';

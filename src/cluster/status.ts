@@ -1,5 +1,5 @@
-import { deadlineAfter, inTime, pollUntil } from '../base/clock.ts';
 import { entryOf } from '../base/multimap.ts';
+import { deadlineAfter, inTime, pollUntil } from '../base/ports/clock.ts';
 import type { NodeStatus } from '../system/definition.ts';
 import { TestedNode } from '../system/tested-node.ts';
 import { type Cluster, servingNodes } from './cluster.ts';

@@ -1,4 +1,4 @@
-import type { Clock } from '../base/clock.ts';
+import type { Clock } from '../base/ports/clock.ts';
 import type { Completion } from '../system/tested-node.ts';
 
 const shortestPauseMs = 100;

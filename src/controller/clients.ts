@@ -1,5 +1,5 @@
 import { assert } from '../base/assert.ts';
-import { type Clock, delayMsOf, type Timer } from '../base/clock.ts';
+import { type Clock, delayMsOf, type Timer } from '../base/ports/clock.ts';
 import type { Random, SeekableRandom } from '../base/random.ts';
 import type { NewOperation } from '../history/operation.ts';
 import type { Client, Completion, Invocation } from '../system/tested-node.ts';

@@ -1,4 +1,4 @@
-import { type Clock, type Deadline, sleep } from '../base/clock.ts';
+import { type Clock, type Deadline, sleep } from '../base/ports/clock.ts';
 import { guarded, splitByKey } from '../checker/compose.ts';
 import type { ConvergenceOutcome } from '../checker/invariants/convergence.ts';
 import type { Operation } from '../history/operation.ts';

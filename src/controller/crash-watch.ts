@@ -1,4 +1,4 @@
-import type { Deadline } from '../base/clock.ts';
+import type { Deadline } from '../base/ports/clock.ts';
 import type { Cluster, NodeCrash } from '../cluster/cluster.ts';
 import { restartDelayMs, stableAfterMs } from '../cluster/supervisor.ts';
 

@@ -1,7 +1,7 @@
 import { defaultEvery } from '../nemesis/schedule.ts';
 import { hasTargets } from '../nemesis/spec.ts';
 import { dependenciesOf, type SystemDefinition, survives } from '../system/definition.ts';
-import { append, rwRegister } from '../workload/transactions.ts';
+import { append, rwRegister } from '../workload/catalog/transactions.ts';
 import type { WorkloadOptions } from '../workload/workload.ts';
 
 /** The options of a run that a plan sets. */

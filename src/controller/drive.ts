@@ -1,4 +1,4 @@
-import { withWatchdog } from '../base/real/watchdog.ts';
+import { withWatchdog } from '../base/subprocess/watchdog.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { RunOptions } from './options.ts';
 

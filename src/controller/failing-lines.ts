@@ -1,4 +1,4 @@
-import { crashPatterns, type NodeLog, type NodeLogsValue, searchLogs } from '../checker/log-patterns.ts';
+import { crashPatterns, type NodeLog, type NodeLogsValue, searchLogs } from '../checker/health/log-patterns.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 
 /** The kinds of lines with which programs rightly give up on a broken disk, such as PostgreSQL's `PANIC: could not write to log file`. */

@@ -1,6 +1,6 @@
-import type { Clock } from '../base/clock.ts';
+import type { Clock } from '../base/ports/clock.ts';
+import { attemptOutcome, isAnswer } from '../checker/health/progress.ts';
 import { isLocal } from '../checker/overview.ts';
-import { attemptOutcome, isAnswer } from '../checker/progress.ts';
 import type { NewOperation } from '../history/operation.ts';
 import type { FailoverTrial } from '../nemesis/rounds.ts';
 

@@ -1,6 +1,6 @@
-import { pollUntil } from '../base/clock.ts';
 import { asChaosError, ChaosError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
+import { pollUntil } from '../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../cluster/cluster.ts';
 import { askStatus, findLeader, nodeStatus } from '../cluster/status.ts';
 import type { MachineWatch } from './machine-watch.ts';

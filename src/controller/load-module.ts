@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { asChaosError, UsageError } from '../base/errors.ts';
-import { withWatchdog } from '../base/real/watchdog.ts';
+import { withWatchdog } from '../base/subprocess/watchdog.ts';
 import { defaultExportOf } from '../base/value-checks.ts';
 
 /** This package's modules, keyed by import specifier and by file. User modules receive these instances instead of loading their own copies. */
@@ -26,7 +26,7 @@ export async function loadModule(option: string, path: string): Promise<unknown>
   }
   if (file.endsWith('.json')) return readJson(option, path);
   const { createJiti } = await import('jiti');
-  const { translationFolder } = await import('../hosted/translated-code.ts');
+  const { translationFolder } = await import('../simulator/nodejs/translated-code.ts');
   // The loader's default cache folder may be shared with other users on this machine. With a cache, the compiler need not even be loaded.
   const fsCache = translationFolder() ?? false;
   const loader = createJiti(file, { fsCache, virtualModules: Object.fromEntries(await ownModules()) });

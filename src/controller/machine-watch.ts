@@ -1,5 +1,5 @@
-import { type CancellableSleep, cancellableSleep, type Deadline } from '../base/clock.ts';
-import { lostShare, type Tolerance } from '../checker/machine.ts';
+import { type CancellableSleep, cancellableSleep, type Deadline } from '../base/ports/clock.ts';
+import { lostShare, type Tolerance } from '../checker/health/machine.ts';
 import type { Cluster, MachineMeter } from '../cluster/cluster.ts';
 import type { RecordOperation } from './clients.ts';
 import type { RunOptions } from './options.ts';

@@ -1,9 +1,9 @@
 import { present } from '../base/assert.ts';
-import { defaultPatienceMs } from '../checker/progress.ts';
-import { trafficObserver } from '../hosted/traffic-story.ts';
+import { defaultPatienceMs } from '../checker/health/progress.ts';
 import type { GivenNodeOptions, NodeOptions } from '../node/options.ts';
 import { plantedBug } from '../node/program/bugs.ts';
 import { raft, raftSystem } from '../node/raft.ts';
+import { trafficObserver } from '../simulator/tracing/traffic-story.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import type { SystemObserver, TraceObserver } from '../system/observer.ts';
 

@@ -1,7 +1,7 @@
 import { present } from '../base/assert.ts';
-import { type Deadline, sleep } from '../base/clock.ts';
 import { ChaosError, UsageError } from '../base/errors.ts';
-import type { RecoveryValue, SilentNode } from '../checker/recovery.ts';
+import { type Deadline, sleep } from '../base/ports/clock.ts';
+import type { RecoveryValue, SilentNode } from '../checker/health/recovery.ts';
 import { type Cluster, servingNodes } from '../cluster/cluster.ts';
 import { restoreMembership } from '../cluster/membership.ts';
 import { nodeStatus } from '../cluster/status.ts';

@@ -16,7 +16,7 @@ import { ChaosError, UsageError, writeError } from '../base/errors.ts';
 import { fileIn, namesIn, replaceFile } from '../base/real/folder-files.ts';
 import { shellWord } from '../base/shown-text.ts';
 import type { Results } from '../checker/verdict.ts';
-import { parseJson, withoutBigints } from '../history/json.ts';
+import { parseJson, withoutBigints } from '../history/formats/json.ts';
 import { type ReadFile, readHistory } from '../history/read-file.ts';
 import type { StoredEnvironment } from '../system/module-environment.ts';
 import type { RunOptions } from './options.ts';

@@ -1,12 +1,12 @@
 import { present } from '../base/assert.ts';
-import { type Clock, cancellableSleep, sleep } from '../base/clock.ts';
 import { asChaosError, ChaosError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
+import { type Clock, cancellableSleep, sleep } from '../base/ports/clock.ts';
 import { type Random, type SeekableRandom, seekableRandom } from '../base/random.ts';
-import { firstOperations } from '../checker/healthy-windows.ts';
+import { firstOperations } from '../checker/health/healthy-windows.ts';
+import type { NodeLogsValue } from '../checker/health/log-patterns.ts';
+import { connectionsSeen, notTried } from '../checker/health/never-hit.ts';
 import { convergenceWait } from '../checker/invariants/convergence.ts';
-import type { NodeLogsValue } from '../checker/log-patterns.ts';
-import { connectionsSeen, notTried } from '../checker/never-hit.ts';
 import { type Cluster, type ClusterFacts, servingNodes } from '../cluster/cluster.ts';
 import { crashedAtStart } from '../cluster/startup.ts';
 import type { NewOperation, Operation } from '../history/operation.ts';

@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { AbortedError } from '../base/errors.ts';
 import { patientTimeout } from '../base/real/patience.ts';
-import { Subprocess } from '../base/real/subprocess.ts';
+import { Subprocess } from '../base/subprocess/subprocess.ts';
 import { stopped } from './harness-failure.ts';
 
 /** Simulations allocate many short-lived objects. A larger young generation reduces garbage collection overhead. */

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { present } from '../base/assert.ts';
-import type { Delays } from '../base/conditions.ts';
 import type { Range } from '../base/duration.ts';
 import { Interrupt } from '../base/interrupt.ts';
+import type { Delays } from '../base/ports/conditions.ts';
 import { renewableRandom } from '../base/random.ts';
 import type { Results } from '../checker/verdict.ts';
 import { SimCluster, type SimOptions } from '../cluster/sim/sim-cluster.ts';

@@ -1,7 +1,7 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { StringDecoder } from 'node:string_decoder';
 import { fileIn, namesIn } from '../base/real/folder-files.ts';
-import type { NodeLog } from '../checker/log-patterns.ts';
+import type { NodeLog } from '../checker/health/log-patterns.ts';
 import { runFiles } from './run-folder.ts';
 
 const logFiles: readonly string[] = ['stdout.log', 'stderr.log'];

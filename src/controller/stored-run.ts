@@ -4,7 +4,7 @@ import { join, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AbortedError, asChaosError, ChaosError, UsageError, writeError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
-import type { DriverErrorValue } from '../checker/driver-errors.ts';
+import type { DriverErrorValue } from '../checker/health/driver-errors.ts';
 import type { Results } from '../checker/verdict.ts';
 import type { Cluster, DetachedNode } from '../cluster/cluster.ts';
 import { FileSink } from '../history/file-sink.ts';

@@ -47,7 +47,7 @@ export async function preparedSystem(
     ...(dependencies.length === 0 ? {} : { dependencies: Object.fromEntries(dependencies) }),
   };
   if (!canBeSimulated(complete)) return { module: name, definition: complete };
-  const { simulatedSystem } = await import('../hosted/simulated-system.ts');
+  const { simulatedSystem } = await import('../simulator/nodejs/simulated-system.ts');
   const module = file === null ? null : { file, ownModules: await ownModules() };
   return { module: name, definition: simulatedSystem(complete, module) };
 }

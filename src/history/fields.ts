@@ -1,6 +1,6 @@
 import type { Fields } from '../base/value-checks.ts';
-import { errorOf, foreignText, isError } from './foreign-values.ts';
-import { withoutBigints } from './json.ts';
+import { errorOf, foreignText, isError } from './formats/foreign-values.ts';
+import { withoutBigints } from './formats/json.ts';
 import type { Operation, OperationType } from './operation.ts';
 import type { Draft } from './pairing.ts';
 import { momentOf } from './times.ts';

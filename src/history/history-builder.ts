@@ -1,11 +1,11 @@
 import { UsageError } from '../base/errors.ts';
 import { type Fields, isRecord } from '../base/value-checks.ts';
 import { fieldProblem, isOurs, noName, operationOf, types } from './fields.ts';
-import { asksOnly, ForeignNames } from './foreign-names.ts';
-import { foreignText } from './foreign-values.ts';
+import { asksOnly, ForeignNames } from './formats/foreign-names.ts';
+import { foreignText } from './formats/foreign-values.ts';
+import { Lines } from './formats/lines.ts';
 import { OrderCheck } from './in-order.ts';
 import { mayHaveKeys, splitIndependentKeys } from './independent.ts';
-import { Lines } from './lines.ts';
 import type { Operation } from './operation.ts';
 import { completeBy, type Draft } from './pairing.ts';
 import { type HistoryEntry, inOrderOfTime, OrderProblem } from './time-order.ts';

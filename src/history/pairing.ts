@@ -1,5 +1,5 @@
-import { foreignText } from './foreign-values.ts';
-import { withoutBigints } from './json.ts';
+import { foreignText } from './formats/foreign-values.ts';
+import { withoutBigints } from './formats/json.ts';
 import type { Operation } from './operation.ts';
 
 /** A mutable operation. A completion's `key` may be missing and its `f` may be empty until they are copied from the invocation. */

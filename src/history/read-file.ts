@@ -1,15 +1,15 @@
 import { UsageError } from '../base/errors.ts';
-import { CsvParser } from './csv.ts';
-import { decodedLines, textsOf } from './decoding.ts';
-import { EdnHistoryParser, JsonHistoryParser } from './edn-history.ts';
-import type { Renaming } from './foreign-names.ts';
-import { formatOf, type HistoryFormat, isEdn } from './format.ts';
+import { CsvParser } from './formats/csv.ts';
+import { decodedLines, textsOf } from './formats/decoding.ts';
+import { EdnHistoryParser, JsonHistoryParser } from './formats/edn-history.ts';
+import type { Renaming } from './formats/foreign-names.ts';
+import { formatOf, type HistoryFormat, isEdn } from './formats/format.ts';
+import { JepsenLinesParser } from './formats/jepsen-lines.ts';
+import { JsonlParser } from './formats/jsonl.ts';
+import { OtlpParser } from './formats/otlp.ts';
+import { PlumeParser } from './formats/plume.ts';
 import { type HistoryBuilder, OutOfOrder, type ReadHistory } from './history-builder.ts';
-import { JepsenLinesParser } from './jepsen-lines.ts';
-import { JsonlParser } from './jsonl.ts';
 import { type Operation, RefusedOperation } from './operation.ts';
-import { OtlpParser } from './otlp.ts';
-import { PlumeParser } from './plume.ts';
 import { Source } from './source.ts';
 
 /** A history that is read lazily from its file. The operations can be iterated only once. */

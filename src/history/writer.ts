@@ -1,5 +1,5 @@
-import type { Clock } from '../base/clock.ts';
-import { formatJson } from './json.ts';
+import type { Clock } from '../base/ports/clock.ts';
+import { formatJson } from './formats/json.ts';
 import type { NewOperation, Operation } from './operation.ts';
 
 /** Receives a serialized history. Throws if the text cannot be stored. */

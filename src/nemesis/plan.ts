@@ -1,5 +1,5 @@
-import { cancellableSleep, delayMsOf } from '../base/clock.ts';
 import { UsageError } from '../base/errors.ts';
+import { cancellableSleep, delayMsOf } from '../base/ports/clock.ts';
 import type { Operation } from '../history/operation.ts';
 import { type FaultPorts, inflict, leaderTimeoutMs, type NamedFault, type RunningNemesis, whoLeads } from './rounds.ts';
 import { kindNamed } from './spec.ts';

@@ -1,5 +1,5 @@
 import { present } from '../base/assert.ts';
-import { type CancellableSleep, cancellableSleep } from '../base/clock.ts';
+import { type CancellableSleep, cancellableSleep } from '../base/ports/clock.ts';
 import type { Random } from '../base/random.ts';
 import { type Cluster, servingNodes } from '../cluster/cluster.ts';
 import { findLeader } from '../cluster/status.ts';

@@ -1,20 +1,20 @@
 import { didYouMean, noSuchName, UsageError } from '../base/errors.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import { clock } from './clock.ts';
 import { type NemesisDefinition, nemesisKindOf } from './define-nemesis.ts';
-import { directory } from './directory.ts';
-import { disk } from './disk.ts';
-import { kill } from './kill.ts';
-import { membership } from './membership.ts';
+import { clock } from './faults/clock.ts';
+import { directory } from './faults/directory.ts';
+import { disk } from './faults/disk.ts';
+import { kill } from './faults/kill.ts';
+import { membership } from './faults/membership.ts';
+import { network } from './faults/network.ts';
+import { partition } from './faults/partition.ts';
+import { pause } from './faults/pause.ts';
+import { power } from './faults/power.ts';
+import { restart } from './faults/restart.ts';
+import { transfer } from './faults/transfer.ts';
+import { upgrade } from './faults/upgrade.ts';
 import type { ChosenFault, FaultTarget, Nemesis, NemesisContext, NemesisKind } from './nemesis.ts';
-import { network } from './network.ts';
-import { partition } from './partition.ts';
-import { pause } from './pause.ts';
-import { power } from './power.ts';
-import { restart } from './restart.ts';
 import { defaultEvery, requireTime, scheduleOf, scheduleOptions } from './schedule.ts';
-import { transfer } from './transfer.ts';
-import { upgrade } from './upgrade.ts';
 
 export const nemesisKinds: readonly NemesisKind[] = [
   partition,

@@ -1,4 +1,4 @@
-import type { CancellableSleep } from '../base/clock.ts';
+import type { CancellableSleep } from '../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../cluster/cluster.ts';
 import { nodeStatus } from '../cluster/status.ts';
 import type { NodeStatus } from '../system/definition.ts';

@@ -1,4 +1,4 @@
-import { formatAddress } from '../base/network.ts';
+import { formatAddress } from '../base/ports/network.ts';
 import type { Administration, PlannedNode } from '../system/definition.ts';
 import { post } from './clients.ts';
 import { peerPort } from './program/settings.ts';

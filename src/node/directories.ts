@@ -1,4 +1,4 @@
-import { formatAddress } from '../base/network.ts';
+import { formatAddress } from '../base/ports/network.ts';
 import { recoverCluster } from '../raft/recovery.ts';
 import { bootIn } from '../raft/storage/boot-record.ts';
 import { identityIn } from '../raft/storage/identity.ts';

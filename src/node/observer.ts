@@ -1,4 +1,4 @@
-import { nowMs } from '../base/clock.ts';
+import { nowMs } from '../base/ports/clock.ts';
 import type { SystemObserver } from '../system/observer.ts';
 import { raftDirectories } from './directories.ts';
 import { parseTraceLine } from './parse-trace.ts';

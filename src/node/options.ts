@@ -1,8 +1,8 @@
 import type { Range } from '../base/duration.ts';
 import { asChaosError, UsageError } from '../base/errors.ts';
 import type { Compaction } from '../raft/config.ts';
+import { defaultTiming } from '../raft/driver/timers.ts';
 import type { NodeLimits } from '../raft/member.ts';
-import { defaultTiming } from '../raft/timers.ts';
 import { plantedBug } from './program/bugs.ts';
 import {
   type ApplicationKind,

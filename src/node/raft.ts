@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { builtFolder, packageFolder } from '../base/real/package-folder.ts';
-import { defaultTiming } from '../raft/timers.ts';
+import { defaultTiming } from '../raft/driver/timers.ts';
 import type { ClusterPlan, ImageSource, NodeStatus, SystemDefinition } from '../system/definition.ts';
 import type { TestedNode } from '../system/tested-node.ts';
 import { raftAdministration } from './administration.ts';

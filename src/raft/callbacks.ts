@@ -1,5 +1,5 @@
-import type { Clock } from '../base/clock.ts';
 import type { ChaosError } from '../base/errors.ts';
+import type { Clock } from '../base/ports/clock.ts';
 import type { LeaderChange, RaftConfig } from './config.ts';
 import type { NoticeCode } from './notices.ts';
 

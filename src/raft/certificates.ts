@@ -1,6 +1,6 @@
-import type { Clock } from '../base/clock.ts';
 import { asChaosError, type Outcome } from '../base/errors.ts';
-import { type TlsNetwork, type TlsOptions, tlsKeys } from '../base/network.ts';
+import type { Clock } from '../base/ports/clock.ts';
+import { type TlsNetwork, type TlsOptions, tlsKeys } from '../base/ports/network.ts';
 import { Notices, type Tell } from './notices.ts';
 
 /** How often a node reloads and checks its certificates, in milliseconds. */

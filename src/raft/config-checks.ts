@@ -1,5 +1,5 @@
 import { nearestTo } from '../base/errors.ts';
-import { type Address, addressRemedy, parseAddress, type TlsOptions, tlsKeys } from '../base/network.ts';
+import { type Address, addressRemedy, parseAddress, type TlsOptions, tlsKeys } from '../base/ports/network.ts';
 import { isNumber } from '../base/value-checks.ts';
 import {
   type AnyStateMachine,
@@ -9,9 +9,9 @@ import {
   type RaftConfig,
   type StopOptions,
 } from './config.ts';
+import { defaultTiming, type Timing } from './driver/timers.ts';
 import { RaftError } from './errors.ts';
 import type { NodeId, Stamp } from './protocol/messages.ts';
-import { defaultTiming, type Timing } from './timers.ts';
 
 const configKeys = [
   'peers',

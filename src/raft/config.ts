@@ -1,9 +1,9 @@
 import type { ChaosError } from '../base/errors.ts';
-import type { TlsOptions } from '../base/network.ts';
+import type { TlsOptions } from '../base/ports/network.ts';
 import type { DeliveredMessage } from './deliveries.ts';
+import type { Timing } from './driver/timers.ts';
 import type { NoticeCode } from './notices.ts';
 import type { NodeId } from './protocol/messages.ts';
-import type { Timing } from './timers.ts';
 
 export interface RaftConfig<Result = unknown> {
   /**

@@ -1,11 +1,11 @@
-import { type Clock, sleep } from '../base/clock.ts';
-import type { Application } from './application-queue.ts';
+import { type Clock, sleep } from '../base/ports/clock.ts';
 import type { StoredPosition } from './config.ts';
+import type { Application } from './driver/application-queue.ts';
+import type { Place } from './driver/waiting-requests.ts';
 import { otherCluster, RaftError } from './errors.ts';
 import type { Effect, Event } from './protocol/events.ts';
 import { leaderOf, type State } from './protocol/state.ts';
-import { Waiters } from './waiters.ts';
-import type { Place } from './waiting-requests.ts';
+import { Waiters } from './requests/waiters.ts';
 
 /**
  * Checks the application's stored position against the cluster before its database is used:

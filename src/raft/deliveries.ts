@@ -1,8 +1,8 @@
-import type { Clock } from '../base/clock.ts';
+import type { Clock } from '../base/ports/clock.ts';
 import { RaftError } from './errors.ts';
 import type { Delivery } from './protocol/events.ts';
 import { Sequence } from './protocol/sequence.ts';
-import { Waiters } from './waiters.ts';
+import { Waiters } from './requests/waiters.ts';
 
 export interface DeliveredMessage {
   /** The message's position, which is the same on all nodes. Positions start at 1 and have no gaps. */

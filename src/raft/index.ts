@@ -1,10 +1,10 @@
 /** The Raft library. It depends on neither Docker nor the harness. */
 
-/** A node's building blocks, such as the disk, network and protocol. They are exported for users who supply their own storage or transport. */
-export type { Clock, Timer } from '../base/clock.ts';
-export type { DirectoryLock, Disk, DiskFile } from '../base/disk.ts';
 export type { Callback, Outcome } from '../base/errors.ts';
 export { ChaosError } from '../base/errors.ts';
+/** A node's building blocks, such as the disk, network and protocol. They are exported for users who supply their own storage or transport. */
+export type { Clock, Timer } from '../base/ports/clock.ts';
+export type { DirectoryLock, Disk, DiskFile } from '../base/ports/disk.ts';
 export type {
   Address,
   Connection,
@@ -14,13 +14,12 @@ export type {
   TlsNetwork,
   TlsOptions,
   ValidTime,
-} from '../base/network.ts';
+} from '../base/ports/network.ts';
 export { type Random, seededRandom } from '../base/random.ts';
 export { realClock } from '../base/real/clock.ts';
 export { realDisk } from '../base/real/disk.ts';
 export { tcpNetwork } from '../base/real/network.ts';
 export { tlsNetwork } from '../base/real/tls-network.ts';
-export type { Application } from './application-queue.ts';
 export type { KnownCluster, MetNode, NodeStart } from './codec/directories.ts';
 export type {
   AnyStateMachine,
@@ -36,11 +35,15 @@ export type {
 } from './config.ts';
 export { defaultCompaction } from './config.ts';
 export type { DeliveredMessage } from './deliveries.ts';
-export type { HangingCall } from './disk-watch.ts';
-export { RaftDriver } from './driver.ts';
-export type { DriverEvents, DriverPorts, DriverSettings, DriverTrace } from './driver-ports.ts';
+export type { Application } from './driver/application-queue.ts';
+export type { HangingCall } from './driver/disk-watch.ts';
+export { RaftDriver } from './driver/driver.ts';
+export type { DriverEvents, DriverPorts, DriverSettings, DriverTrace } from './driver/driver-ports.ts';
+export type { Leadership } from './driver/leadership.ts';
+export type { SnapshotTimes } from './driver/snapshot-store.ts';
+export { defaultTiming, type Timing } from './driver/timers.ts';
+export type { Place } from './driver/waiting-requests.ts';
 export { RaftError } from './errors.ts';
-export type { Leadership } from './leadership.ts';
 export type { AppliedMessage } from './local-application.ts';
 export type { Asked, NodeLimits, ProtocolHooks, RaftPorts, ThreadHooks, Told } from './member.ts';
 export type { RaftMetrics } from './metrics.ts';
@@ -59,15 +62,12 @@ export {
   type RecoveryPorts,
   recoverCluster,
 } from './recovery.ts';
-export type { Session, SessionMessage, SessionPorts } from './session.ts';
-export type { SnapshotTimes } from './snapshot-store.ts';
+export type { Session, SessionMessage, SessionPorts } from './requests/session.ts';
 export type { ChangeStatus, FollowerStatus, MemberStatus, RaftStatus } from './status.ts';
 export type { Boot, DirectoryOwner } from './storage/boot-record.ts';
 export { FileStorage, type FileStorageOptions } from './storage/file-storage.ts';
 export type { Recovered, SnapshotPiece, Storage, StorageEvents, StoredPiece } from './storage/storage.ts';
-export { defaultTiming, type Timing } from './timers.ts';
 export type { DirectoryMemory } from './transport/met-directories.ts';
 export type { Trouble } from './transport/outage.ts';
 export { PeerTransport, type PeerTransportSettings } from './transport/peer-transport.ts';
 export type { Peer, Transport, TransportEvents } from './transport/transport.ts';
-export type { Place } from './waiting-requests.ts';

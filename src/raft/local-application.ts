@@ -1,11 +1,11 @@
-import { type Clock, nowMs } from '../base/clock.ts';
-import type { Application } from './application-queue.ts';
+import { type Clock, nowMs } from '../base/ports/clock.ts';
 import type { AnyStateMachine, StoredPosition } from './config.ts';
 import { Deliveries } from './deliveries.ts';
+import type { Application } from './driver/application-queue.ts';
+import { GuardedMachine } from './driver/guarded-machine.ts';
 import { RaftError } from './errors.ts';
-import { GuardedMachine } from './guarded-machine.ts';
 import type { Delivery } from './protocol/events.ts';
-import { Waiters } from './waiters.ts';
+import { Waiters } from './requests/waiters.ts';
 
 /** The result of applying a message on the node that broadcast it. */
 export interface AppliedMessage<Result> {

@@ -1,17 +1,17 @@
-import { nowMs, promised } from '../base/clock.ts';
 import { asChaosError, ChaosError, type Outcome } from '../base/errors.ts';
-import type { TlsNetwork, TlsOptions } from '../base/network.ts';
-import type { Application } from './application-queue.ts';
+import { nowMs, promised } from '../base/ports/clock.ts';
+import type { TlsNetwork, TlsOptions } from '../base/ports/network.ts';
 import { Certificates } from './certificates.ts';
 import type { LeaderChange, StoredPosition } from './config.ts';
 import type { CheckedConfig } from './config-checks.ts';
 import { DatabaseCheck, readEventually } from './database-check.ts';
-import { withDescriptorRetry } from './descriptor-retry.ts';
-import { DiskWatch } from './disk-watch.ts';
-import type { RaftDriver } from './driver.ts';
-import type { DriverEvents, DriverTrace } from './driver-ports.ts';
+import type { Application } from './driver/application-queue.ts';
+import { withDescriptorRetry } from './driver/descriptor-retry.ts';
+import { DiskWatch } from './driver/disk-watch.ts';
+import type { RaftDriver } from './driver/driver.ts';
+import type { DriverEvents, DriverTrace } from './driver/driver-ports.ts';
+import type { Place } from './driver/waiting-requests.ts';
 import { type Exclusion, RaftError, stoppedError } from './errors.ts';
-import { leadershipOf, membershipOf } from './goals.ts';
 import { assembleMember, configuredMembers, differenceOfMembers, type RaftPorts } from './member.ts';
 import { type MemberMetrics, Meter } from './metrics.ts';
 import type { NoticeCode } from './notices.ts';
@@ -19,11 +19,11 @@ import { latestConfiguration } from './protocol/configuration.ts';
 import type { Configuration, NodeId, Request } from './protocol/messages.ts';
 import { leaderOf, type State } from './protocol/state.ts';
 import { backUpState, type Recovery } from './recovery.ts';
-import { Requests } from './requests.ts';
-import type { RequestOptions } from './retry.ts';
+import { leadershipOf, membershipOf } from './requests/goals.ts';
+import { Requests } from './requests/requests.ts';
+import type { RequestOptions } from './requests/retry.ts';
 import { type RaftStatus, statusOf, successorOf } from './status.ts';
 import type { PeerTransport } from './transport/peer-transport.ts';
-import type { Place } from './waiting-requests.ts';
 
 /**
  * The part of a cluster member that excludes the application: the protocol, log, connections and timers. It runs either on the application's event

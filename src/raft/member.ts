@@ -1,11 +1,11 @@
-import { type Clock, nowMs, promised } from '../base/clock.ts';
-import type { Disk } from '../base/disk.ts';
-import type { Network } from '../base/network.ts';
+import { type Clock, nowMs, promised } from '../base/ports/clock.ts';
+import type { Disk } from '../base/ports/disk.ts';
+import type { Network } from '../base/ports/network.ts';
 import { type Random, seededRandom } from '../base/random.ts';
-import type { Application } from './application-queue.ts';
 import type { CheckedConfig } from './config-checks.ts';
-import { RaftDriver } from './driver.ts';
-import type { DriverEvents, DriverTrace } from './driver-ports.ts';
+import type { Application } from './driver/application-queue.ts';
+import { RaftDriver } from './driver/driver.ts';
+import type { DriverEvents, DriverTrace } from './driver/driver-ports.ts';
 import type { Step } from './protocol/events.ts';
 import type { Configuration, NodeId, Request } from './protocol/messages.ts';
 import type { ProtocolConfig } from './protocol/state.ts';

@@ -1,8 +1,8 @@
 import { lengthOf } from '../base/bytes.ts';
-import type { Connection, ConnectionEvents, Network } from '../base/network.ts';
-import type { DiskWatch } from './disk-watch.ts';
+import type { Connection, ConnectionEvents, Network } from '../base/ports/network.ts';
+import type { DiskWatch } from './driver/disk-watch.ts';
+import type { SnapshotTimes } from './driver/snapshot-store.ts';
 import { leaderOf, type State } from './protocol/state.ts';
-import type { SnapshotTimes } from './snapshot-store.ts';
 
 /**
  * A node's metrics. Their names are stable across versions. Counters have the suffix `Total` and start at 0 for each `Raft` instance. An index counts

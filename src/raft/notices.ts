@@ -1,4 +1,4 @@
-import { type Clock, nowMs } from '../base/clock.ts';
+import { type Clock, nowMs } from '../base/ports/clock.ts';
 
 /** The kind of notice. Codes are stable across versions, so alerts can rely on them. */
 export type NoticeCode =

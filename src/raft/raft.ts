@@ -1,6 +1,6 @@
-import type { Clock, Timer } from '../base/clock.ts';
 import { asChaosError, failure, type Outcome, success } from '../base/errors.ts';
-import type { TlsOptions } from '../base/network.ts';
+import type { Clock, Timer } from '../base/ports/clock.ts';
+import type { TlsOptions } from '../base/ports/network.ts';
 import { callbacksOf } from './callbacks.ts';
 import { certificatesEveryMs } from './certificates.ts';
 import type { Membership, RaftConfig, StopOptions } from './config.ts';
@@ -20,22 +20,22 @@ import {
 } from './config-checks.ts';
 import { aheadError, readEventually } from './database-check.ts';
 import type { DeliveredMessage } from './deliveries.ts';
+import { type Leadership, LeaderWork } from './driver/leadership.ts';
+import { Load } from './driver/load.ts';
+import type { Place } from './driver/waiting-requests.ts';
 import { RaftError } from './errors.ts';
-import { type Leadership, LeaderWork } from './leadership.ts';
-import { Load } from './load.ts';
 import { type AppliedMessage, LocalApplication } from './local-application.ts';
 import { LocalMember, type MemberEvents, type MemberPort } from './local-member.ts';
 import { type Asked, defaultBytes, type RaftPorts, type ThreadHooks, votersAt } from './member.ts';
-import { copied } from './message-bytes.ts';
 import type { RaftMetrics } from './metrics.ts';
 import type { NodeId, Request, Stamp } from './protocol/messages.ts';
 import { realWorld } from './real-world.ts';
 import type { Recovery } from './recovery.ts';
-import type { RequestOptions } from './retry.ts';
-import { Session } from './session.ts';
+import { copied } from './requests/message-bytes.ts';
+import type { RequestOptions } from './requests/retry.ts';
+import { Session } from './requests/session.ts';
 import type { RaftStatus } from './status.ts';
 import { ThreadedMember } from './thread/threaded-member.ts';
-import type { Place } from './waiting-requests.ts';
 
 /**
  * One node of a replicated log. Messages broadcast on any node are delivered on all nodes in the same order. The cluster is available as long as a

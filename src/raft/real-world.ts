@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import type { TlsOptions } from '../base/network.ts';
+import type { TlsOptions } from '../base/ports/network.ts';
 import { realClock } from '../base/real/clock.ts';
 import { realDisk } from '../base/real/disk.ts';
 import { tcpNetwork } from '../base/real/network.ts';

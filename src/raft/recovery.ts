@@ -1,7 +1,7 @@
 import { assert } from '../base/assert.ts';
-import { type Clock, promised, sleep } from '../base/clock.ts';
-import type { Disk } from '../base/disk.ts';
 import { type Callback, ChaosError, failure, success } from '../base/errors.ts';
+import { type Clock, promised, sleep } from '../base/ports/clock.ts';
+import type { Disk } from '../base/ports/disk.ts';
 import { seededRandom } from '../base/random.ts';
 import { checkedAddress, checkKeys, checkName } from './config-checks.ts';
 import { votersAt } from './member.ts';

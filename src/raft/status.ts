@@ -1,4 +1,4 @@
-import type { HangingCall } from './disk-watch.ts';
+import type { HangingCall } from './driver/disk-watch.ts';
 import { isJoint, latestConfiguration, settledConfiguration } from './protocol/configuration.ts';
 import type { Configuration, NodeId, Standing } from './protocol/messages.ts';
 import { leaderOf, type Progress, type Role, type State } from './protocol/state.ts';

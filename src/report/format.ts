@@ -1,7 +1,7 @@
 import { formatCount, plural, shortened } from '../base/figures.ts';
 import { isRecord } from '../base/value-checks.ts';
 import type { Validity } from '../checker/verdict.ts';
-import { withoutBigints } from '../history/json.ts';
+import { withoutBigints } from '../history/formats/json.ts';
 import type { DeliveriesValue } from '../history/operation.ts';
 
 /** Returns the verdict as a word. INVALID is in capitals so that a failure stands out even to readers who cannot tell the verdict colours apart. */

@@ -1,14 +1,14 @@
 import { formatDuration, plural } from '../base/figures.ts';
-import { anomaliesSection } from './anomalies-section.ts';
 import { commandTokens } from './command.ts';
 import { renderDocument } from './document.ts';
-import { checkersSection } from './faults-section.ts';
 import { verdictWord } from './format.ts';
-import { verdictBadge, verdictClass } from './header-section.ts';
 import { html } from './html.ts';
 import type { JudgedHistory } from './input.ts';
 import { clientCount, clientOperations } from './outcomes.ts';
 import { operationsSection } from './page.ts';
+import { anomaliesSection } from './sections/anomalies-section.ts';
+import { checkersSection } from './sections/faults-section.ts';
+import { verdictBadge, verdictClass } from './sections/header-section.ts';
 
 /** Renders the page that `raft-chaos check --report` writes for an imported history, meaning one that `raft-chaos run` did not record. */
 export function renderHistoryReport(input: JudgedHistory): string {

@@ -2,7 +2,7 @@ import type { Anomaly, CheckerResult } from '../checker/verdict.ts';
 import { formatTally } from './format.ts';
 import type { RunData } from './input.ts';
 import { type JunitCase, junitDocument } from './junit-document.ts';
-import { mostAnomalies } from './timeline.ts';
+import { mostAnomalies } from './timeline/timeline.ts';
 
 /** The verdict as JUnit XML, with one test case for the run and one for each checker. */
 export function renderJunit({ test, results, operations }: RunData): string {

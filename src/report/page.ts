@@ -5,22 +5,29 @@ import { isRecord } from '../base/value-checks.ts';
 import { machinesOf } from '../controller/options.ts';
 import { traceObserverOf } from '../controller/own-system.ts';
 import { runFiles } from '../controller/run-folder.ts';
-import { withoutBigints } from '../history/json.ts';
+import { withoutBigints } from '../history/formats/json.ts';
 import { diagramStyle } from '../model/sequence-diagram.ts';
-import { anomaliesSection } from './anomalies-section.ts';
-import { mostCited } from './cited-operations.ts';
 import { renderDocument } from './document.ts';
-import { checkersSection, faultsSection, stats } from './faults-section.ts';
 import { formatTally, verdictWord } from './format.ts';
-import { headerSection } from './header-section.ts';
 import { type Html, html, linkTo, type Part } from './html.ts';
 import type { Judged, ReportInput, RunFile } from './input.ts';
-import { electionSummary, faultStrip, nodeLanes, traceNotes } from './lanes.ts';
 import { type ClientOperation, clientOperations, type OperationEnd } from './outcomes.ts';
 import { dataElement, type ReportData } from './page-data.ts';
-import { latencyQuantiles, latencyScatter, type Scatter, sortedLatencies, throughput } from './series.ts';
+import { anomaliesSection } from './sections/anomalies-section.ts';
+import { mostCited } from './sections/cited-operations.ts';
+import { checkersSection, faultsSection, stats } from './sections/faults-section.ts';
+import { headerSection } from './sections/header-section.ts';
 import { storySection } from './story/story-section.ts';
-import { anomalyId, buildTimeline, mostAnomalies, neighbourhood, surroundings, type Timeline } from './timeline.ts';
+import { electionSummary, faultStrip, nodeLanes, traceNotes } from './timeline/lanes.ts';
+import { latencyQuantiles, latencyScatter, type Scatter, sortedLatencies, throughput } from './timeline/series.ts';
+import {
+  anomalyId,
+  buildTimeline,
+  mostAnomalies,
+  neighbourhood,
+  surroundings,
+  type Timeline,
+} from './timeline/timeline.ts';
 
 export function renderReport(input: ReportInput): string {
   const pairs = clientOperations(input.operations);

@@ -1,12 +1,12 @@
 import { formatCount, plural, shortened } from '../base/figures.ts';
-import { effectInWords } from '../checker/faults.ts';
+import { effectInWords } from '../checker/health/faults.ts';
 import { type FaultRecord, unjudged } from '../checker/verdict.ts';
-import { kinds } from './anomalies-section.ts';
 import { formatTally, formatTime } from './format.ts';
 import type { RunData } from './input.ts';
 import { escapeMarkdown, fenced, verdictHeading } from './markdown.ts';
 import { clientOperations } from './outcomes.ts';
-import { anomalyId, faultId } from './timeline.ts';
+import { kinds } from './sections/anomalies-section.ts';
+import { anomalyId, faultId } from './timeline/timeline.ts';
 
 /** The maximum number of anomalies in the summary. The full report shows more. */
 const mostAnomalies = 10;

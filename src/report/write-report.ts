@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { allFilesIn, fileIn } from '../base/real/folder-files.ts';
-import type { NodeRole } from '../checker/never-hit.ts';
+import type { NodeRole } from '../checker/health/never-hit.ts';
 import { linesOf } from '../controller/merged-traces.ts';
 import { traceObserverOf } from '../controller/own-system.ts';
 import { runFiles, writeRunFile } from '../controller/run-folder.ts';

@@ -1,7 +1,7 @@
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
-import { notSent } from '../checker/unsent.ts';
+import { notSent } from '../checker/health/unsent.ts';
 import type { ClusterPlan, OpenClient } from './definition.ts';
 import { programEnded, Refused, startingPrograms, type TestedNode } from './tested-node.ts';
 

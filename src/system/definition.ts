@@ -1,11 +1,11 @@
 import type { GenericContainer } from 'testcontainers';
-import type { Clock } from '../base/clock.ts';
-import type { Disk } from '../base/disk.ts';
-import type { EventLoop } from '../base/event-loop.ts';
-import type { FileSystem } from '../base/file-system.ts';
-import type { Network, RequestClient, RequestServer } from '../base/network.ts';
+import type { Clock } from '../base/ports/clock.ts';
+import type { Disk } from '../base/ports/disk.ts';
+import type { EventLoop } from '../base/ports/event-loop.ts';
+import type { FileSystem } from '../base/ports/file-system.ts';
+import type { Network, RequestClient, RequestServer } from '../base/ports/network.ts';
+import type { Sockets } from '../base/ports/sockets.ts';
 import type { Random } from '../base/random.ts';
-import type { Sockets } from '../base/sockets.ts';
 import { isTexts } from '../base/value-checks.ts';
 import type { SystemObserver } from './observer.ts';
 import type { TestedNode } from './tested-node.ts';

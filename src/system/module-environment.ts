@@ -1,5 +1,5 @@
 import process from 'node:process';
-import { callStack, isUserCode } from '../base/real/call-stack.ts';
+import { callStack, isUserCode } from '../base/subprocess/call-stack.ts';
 
 /**
  * The environment variables that a system's module has read. The value is null if the variable was not set, and true if it was set to something that

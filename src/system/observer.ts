@@ -1,5 +1,5 @@
-import type { Clock } from '../base/clock.ts';
-import type { Disk } from '../base/disk.ts';
+import type { Clock } from '../base/ports/clock.ts';
+import type { Disk } from '../base/ports/disk.ts';
 import type { BrokenRule } from '../checker/protocol.ts';
 import type { Pair } from '../history/operation.ts';
 import type { NodeTrace } from './node-trace.ts';

@@ -1,6 +1,6 @@
-import type { Clock } from '../base/clock.ts';
 import type { Callback, Outcome } from '../base/errors.ts';
-import type { Address, ApiRequest, ApiResponse } from '../base/network.ts';
+import type { Clock } from '../base/ports/clock.ts';
+import type { Address, ApiRequest, ApiResponse } from '../base/ports/network.ts';
 import type { Operation } from '../history/operation.ts';
 
 /** A node in a running cluster, as passed to a system's functions and clients. */

@@ -1,4 +1,4 @@
-import { isUserCode, locationsIn } from '../base/real/call-stack.ts';
+import { isUserCode, locationsIn } from '../base/subprocess/call-stack.ts';
 import type { OperationError } from '../history/operation.ts';
 
 /** The error code of an operation whose client threw a ReferenceError or TypeError in its own code. */

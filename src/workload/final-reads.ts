@@ -1,5 +1,5 @@
-import { type Clock, type Deadline, sleep } from '../base/clock.ts';
 import { UsageError } from '../base/errors.ts';
+import { type Clock, type Deadline, sleep } from '../base/ports/clock.ts';
 import type { Invocation } from '../system/tested-node.ts';
 import type { FinalRead, Perform, Workload, WorkloadRun } from './workload.ts';
 

@@ -1,7 +1,7 @@
 import { present } from '../base/assert.ts';
-import type { Clock, Timer } from '../base/clock.ts';
 import { asChaosError } from '../base/errors.ts';
-import { notSent } from '../checker/unsent.ts';
+import type { Clock, Timer } from '../base/ports/clock.ts';
+import { notSent } from '../checker/health/unsent.ts';
 import type { OperationError } from '../history/operation.ts';
 import { type Client, type Completion, isRefused, type LoggedRequest } from '../system/tested-node.ts';
 import type { ClosableClient } from '../system/typed-clients.ts';

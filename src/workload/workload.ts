@@ -1,4 +1,4 @@
-import type { Clock, Deadline } from '../base/clock.ts';
+import type { Clock, Deadline } from '../base/ports/clock.ts';
 import type { Random } from '../base/random.ts';
 import type { Budget } from '../checker/budget.ts';
 import type { LinearizabilityOptions } from '../checker/linearizability/check.ts';

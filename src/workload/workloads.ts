@@ -1,19 +1,19 @@
 import { didYouMean, noSuchName, UsageError } from '../base/errors.ts';
 import { shellWord } from '../base/shown-text.ts';
 import type { OpenClient, SystemDefinition } from '../system/definition.ts';
-import { bank } from './bank.ts';
-import { broadcast } from './broadcast.ts';
-import { counter } from './counter.ts';
-import { lock } from './lock.ts';
-import { lockSet } from './lock-set.ts';
-import { longFork } from './long-fork.ts';
-import { queue } from './queue.ts';
-import { register, sessionGuarantees } from './register.ts';
+import { bank } from './catalog/bank.ts';
+import { broadcast } from './catalog/broadcast.ts';
+import { counter } from './catalog/counter.ts';
+import { lock } from './catalog/lock.ts';
+import { lockSet } from './catalog/lock-set.ts';
+import { longFork } from './catalog/long-fork.ts';
+import { queue } from './catalog/queue.ts';
+import { register, sessionGuarantees } from './catalog/register.ts';
+import { sessions } from './catalog/sessions.ts';
+import { set } from './catalog/set.ts';
+import { append, rwRegister } from './catalog/transactions.ts';
+import { uniqueIds } from './catalog/unique-ids.ts';
 import { requests } from './requests.ts';
-import { sessions } from './sessions.ts';
-import { set } from './set.ts';
-import { append, rwRegister } from './transactions.ts';
-import { uniqueIds } from './unique-ids.ts';
 import type { Workload, WorkloadOptions } from './workload.ts';
 
 export const workloads: readonly Workload[] = [

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { formatAddress, parseAddress } from '../../src/base/network.ts';
+import { formatAddress, parseAddress } from '../../src/base/ports/network.ts';
 
 describe('an address', () => {
   it.each([

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { LinkCondition } from '../../src/base/conditions.ts';
-import type { MemoryNetworkOptions } from '../../src/base/memory/network.ts';
-import { memoryWorld } from '../../src/base/memory/world.ts';
+import type { LinkCondition } from '../../src/base/ports/conditions.ts';
+import type { MemoryNetworkOptions } from '../../src/simulator/world/network.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { testNetwork } from './conformance/network.ts';
 
 const SECOND = 1e9;

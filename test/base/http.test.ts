@@ -1,9 +1,9 @@
 import { createServer as createHttpServer } from 'node:http';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import { type Clock, promised, sleep } from '../../src/base/clock.ts';
 import type { ChaosError } from '../../src/base/errors.ts';
-import type { Address, ApiRequest } from '../../src/base/network.ts';
+import { type Clock, promised, sleep } from '../../src/base/ports/clock.ts';
+import type { Address, ApiRequest } from '../../src/base/ports/network.ts';
 import { realClock } from '../../src/base/real/clock.ts';
 import { httpRequestClient } from '../../src/base/real/request-client.ts';
 import { httpRequestServer } from '../../src/base/real/request-server.ts';

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { promised } from '../../src/base/clock.ts';
 import type { ChaosError } from '../../src/base/errors.ts';
-import { lostTransmission } from '../../src/base/memory/connection.ts';
-import { type MemoryWorldOptions, memoryWorld } from '../../src/base/memory/world.ts';
-import type { ApiResponse } from '../../src/base/network.ts';
+import { promised } from '../../src/base/ports/clock.ts';
+import type { ApiResponse } from '../../src/base/ports/network.ts';
 import { seededRandom } from '../../src/base/random.ts';
+import { lostTransmission } from '../../src/simulator/world/connection.ts';
+import { type MemoryWorldOptions, memoryWorld } from '../../src/simulator/world/world.ts';
 import { testNetwork } from './conformance/network.ts';
 
 const SEED = 11;

@@ -1,5 +1,5 @@
-import { virtualClock } from '../../src/base/memory/clock.ts';
-import { memoryWorld } from '../../src/base/memory/world.ts';
+import { virtualClock } from '../../src/simulator/world/clock.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { clockConformance } from './conformance/clock.ts';
 import { diskConformance } from './conformance/disk.ts';
 import { networkConformance } from './conformance/network.ts';

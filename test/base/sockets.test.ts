@@ -3,10 +3,10 @@ import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises'
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ChaosError } from '../../src/base/errors.ts';
-import { type MemoryWorldOptions, memoryWorld } from '../../src/base/memory/world.ts';
-import type { Address } from '../../src/base/network.ts';
+import type { Address } from '../../src/base/ports/network.ts';
+import type { Socket, SocketEvents } from '../../src/base/ports/sockets.ts';
 import { seededRandom } from '../../src/base/random.ts';
-import type { Socket, SocketEvents } from '../../src/base/sockets.ts';
+import { type MemoryWorldOptions, memoryWorld } from '../../src/simulator/world/world.ts';
 import { isLong } from '../support/long.ts';
 
 // A failing run prints its seed and the shrunk script; `RAFT_CHAOS_TEST_SEED` runs it again.

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { withEnough } from '../../src/checker/amount.ts';
+import { withEnough } from '../../src/checker/health/amount.ts';
 
 const asked = { seconds: 30, rate: 100, isMachineTooBusy: false };
 

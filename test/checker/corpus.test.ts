@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { Validity } from '../../src/checker/verdict.ts';
 import { judgeHistory } from '../../src/controller/judge-history.ts';
 import { checkerNames, modelNames } from '../../src/controller/named-checkers.ts';
-import type { HistoryFormat } from '../../src/history/format.ts';
+import type { HistoryFormat } from '../../src/history/formats/format.ts';
 import { readHistory } from '../../src/history/read-file.ts';
 import { needsCorpus } from '../support/needs.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { checkCrashes } from '../../src/checker/crashes.ts';
-import { checkRecovery } from '../../src/checker/recovery.ts';
+import { checkCrashes } from '../../src/checker/health/crashes.ts';
+import { checkRecovery } from '../../src/checker/health/recovery.ts';
 import type { Operation } from '../../src/history/operation.ts';
 
 function nemesis(f: string, value: unknown): Operation[] {

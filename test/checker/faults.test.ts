@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { faultsOf } from '../../src/checker/faults.ts';
+import { faultsOf } from '../../src/checker/health/faults.ts';
 import { NemesisScript } from './nemesis-script.ts';
 
 test('reads a fault with its times, and the evidence from its start and its end', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { effectInWords, faultsOf } from '../../src/checker/faults.ts';
+import { effectInWords, faultsOf } from '../../src/checker/health/faults.ts';
 import { checkGuards } from '../../src/checker/judge.ts';
 import { NemesisScript } from './nemesis-script.ts';
 

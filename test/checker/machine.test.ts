@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
+import { MachineLoad, type MachineLoadValue } from '../../src/checker/health/machine.ts';
+import { checkProgress } from '../../src/checker/health/progress.ts';
+import { checkRecovery } from '../../src/checker/health/recovery.ts';
 import { judge } from '../../src/checker/judge.ts';
-import { MachineLoad, type MachineLoadValue } from '../../src/checker/machine.ts';
-import { checkProgress } from '../../src/checker/progress.ts';
-import { checkRecovery } from '../../src/checker/recovery.ts';
 import { checkTotalOrder } from '../../src/checker/total-order.ts';
 import { NemesisScript } from './nemesis-script.ts';
 

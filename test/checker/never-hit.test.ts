@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { neverHit } from '../../src/checker/never-hit.ts';
+import { neverHit } from '../../src/checker/health/never-hit.ts';
 import type { FaultRecord } from '../../src/checker/verdict.ts';
 import type { Operation } from '../../src/history/operation.ts';
 

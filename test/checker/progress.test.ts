@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { firstOperations } from '../../src/checker/healthy-windows.ts';
+import { firstOperations } from '../../src/checker/health/healthy-windows.ts';
+import { checkProgress } from '../../src/checker/health/progress.ts';
 import { checkGuards } from '../../src/checker/judge.ts';
-import { checkProgress } from '../../src/checker/progress.ts';
 import { NemesisScript } from './nemesis-script.ts';
 
 const one = { reach: { hit: ['n1'], nodeCount: 5 } };

@@ -1,11 +1,11 @@
 import type Docker from 'dockerode';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { noLinkFaults } from '../../src/cluster/docker/agent/protocol.ts';
-import { attachPods, type GuestAgent } from '../../src/cluster/docker/attach-pods.ts';
-import { clientNetworks, findServices, restoreServices } from '../../src/cluster/docker/compose-project.ts';
+import { attachPods, type GuestAgent } from '../../src/cluster/docker/compose/attach-pods.ts';
+import { clientNetworks, findServices, restoreServices } from '../../src/cluster/docker/compose/compose-project.ts';
 import { DockerCluster } from '../../src/cluster/docker/docker-cluster.ts';
 import { clusterLabels, connectEngine, labelNames } from '../../src/cluster/docker/engine.ts';
-import { podImages } from '../../src/cluster/docker/images.ts';
+import { podImages } from '../../src/cluster/docker/images/images.ts';
 import { createNetwork } from '../../src/cluster/docker/network.ts';
 import type { NodeWatch } from '../../src/cluster/docker/node-watch.ts';
 import { plannedContainer } from '../../src/cluster/docker/planned-container.ts';
@@ -137,6 +137,7 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', {
       ...{ services, runId, labels, portOf: () => 8000, agentImage: agent.reference, hurtsDisks: false },
       ...{
         ended: async () => undefined,
+        started: () => undefined,
         made: ignore,
         startedAgain: () => Promise.resolve(),
         faultsAt: () => noLinkFaults,

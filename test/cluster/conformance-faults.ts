@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { sleep } from '../../src/base/clock.ts';
+import { sleep } from '../../src/base/ports/clock.ts';
 import type { Cluster, Link } from '../../src/cluster/cluster.ts';
 import { nodeStatus } from '../../src/cluster/status.ts';
 import { isInjectable } from '../../src/nemesis/spec.ts';
@@ -206,8 +206,11 @@ export function faultConformance(subject: () => Cluster, isGuest: () => boolean)
         const [node] = named(cluster.nodes);
         await cluster.kill(node);
         expect(await disks.flipBit('rot', node, 0.5, 3)).toMatchObject({ bit: 3 });
-        await cluster.restart(node);
-        await until(cluster, 'the node refuses', async () => (await cluster.observe(node)).state === 'dead');
+        // The fault explains every failed start, so none of them counts as a crash.
+        for (let attempt = 0; attempt < 2; attempt++) {
+          await cluster.restart(node);
+          await until(cluster, 'the node refuses', async () => (await cluster.observe(node)).state === 'dead');
+        }
         expect(await cluster.lastWords(node)).toMatch(/cannot start.*offset/);
         await disks.mend('rot');
         await cluster.restart(node);

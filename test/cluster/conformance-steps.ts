@@ -1,6 +1,6 @@
-import { promised, sleep } from '../../src/base/clock.ts';
 import { ChaosError } from '../../src/base/errors.ts';
-import type { ApiRequest, ApiResponse } from '../../src/base/network.ts';
+import { promised, sleep } from '../../src/base/ports/clock.ts';
+import type { ApiRequest, ApiResponse } from '../../src/base/ports/network.ts';
 import type { Cluster, Link, PauseMethod } from '../../src/cluster/cluster.ts';
 import { nodeStatus } from '../../src/cluster/status.ts';
 

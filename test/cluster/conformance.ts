@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { sleep } from '../../src/base/clock.ts';
+import { sleep } from '../../src/base/ports/clock.ts';
 import type { Cluster, ClusterFacts, NodeCrash, PauseMethod } from '../../src/cluster/cluster.ts';
 import { nodeStatus } from '../../src/cluster/status.ts';
 import { faultConformance } from './conformance-faults.ts';

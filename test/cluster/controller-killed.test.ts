@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type Docker from 'dockerode';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { cleanDocker } from '../../src/cluster/docker/clean.ts';
+import { cleanDocker } from '../../src/cluster/docker/cleanup/clean.ts';
 import { DockerCluster } from '../../src/cluster/docker/docker-cluster.ts';
 import { connectEngine, labelNames } from '../../src/cluster/docker/engine.ts';
 import { nodeStatus } from '../../src/cluster/status.ts';

@@ -6,7 +6,7 @@ import { Readable } from 'node:stream';
 import type Docker from 'dockerode';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { collectNode } from '../../src/cluster/docker/collect.ts';
-import { untar } from '../../src/cluster/docker/untar.ts';
+import { untar } from '../../src/cluster/docker/images/untar.ts';
 
 /** Every write to this device fails, because it is always full. */
 const fullDisk = '/dev/full';

@@ -8,7 +8,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { present } from '../../src/base/assert.ts';
 import { DockerCluster } from '../../src/cluster/docker/docker-cluster.ts';
 import { connectEngine } from '../../src/cluster/docker/engine.ts';
-import { podImages } from '../../src/cluster/docker/images.ts';
+import { podImages } from '../../src/cluster/docker/images/images.ts';
 import { createNetwork } from '../../src/cluster/docker/network.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
 import { TestedNode } from '../../src/system/tested-node.ts';

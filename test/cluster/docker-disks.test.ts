@@ -3,7 +3,7 @@ import { present } from '../../src/base/assert.ts';
 import { attachAgent } from '../../src/cluster/docker/agent-link.ts';
 import { DockerCluster } from '../../src/cluster/docker/docker-cluster.ts';
 import { connectEngine } from '../../src/cluster/docker/engine.ts';
-import { type PodImages, podImages } from '../../src/cluster/docker/images.ts';
+import { type PodImages, podImages } from '../../src/cluster/docker/images/images.ts';
 import { raft } from '../../src/node/raft.ts';
 import type { SystemDefinition } from '../../src/system/definition.ts';
 import { TestedNode } from '../../src/system/tested-node.ts';

@@ -11,6 +11,7 @@ import {
   labelNames,
   ownerState,
 } from '../../src/cluster/docker/engine.ts';
+import { untar } from '../../src/cluster/docker/images/untar.ts';
 import {
   addressAt,
   formatSubnet,
@@ -20,7 +21,6 @@ import {
   subnetOfAddress,
   subnetSizeFor,
 } from '../../src/cluster/docker/network.ts';
-import { untar } from '../../src/cluster/docker/untar.ts';
 
 describe('subnets', () => {
   const subnet = (text: string) => parseSubnet(text) as Subnet;

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { promised, sleep } from '../../src/base/clock.ts';
-import type { ApiResponse } from '../../src/base/network.ts';
+import { promised, sleep } from '../../src/base/ports/clock.ts';
+import type { ApiResponse } from '../../src/base/ports/network.ts';
 import type { Cluster, NodeCrash } from '../../src/cluster/cluster.ts';
 import { DockerCluster } from '../../src/cluster/docker/docker-cluster.ts';
 import { connectEngine } from '../../src/cluster/docker/engine.ts';

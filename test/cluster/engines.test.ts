@@ -3,10 +3,10 @@ import type { AddressInfo } from 'node:net';
 import { PassThrough } from 'node:stream';
 import type Docker from 'dockerode';
 import { describe, expect, it } from 'vitest';
-import { cleanDocker } from '../../src/cluster/docker/clean.ts';
+import { cleanDocker } from '../../src/cluster/docker/cleanup/clean.ts';
+import { removeFromEngines } from '../../src/cluster/docker/cleanup/removal.ts';
 import { connectEngines, type Engine } from '../../src/cluster/docker/engine.ts';
 import { type NodeExit, watchNodes } from '../../src/cluster/docker/node-watch.ts';
-import { removeFromEngines } from '../../src/cluster/docker/removal.ts';
 
 /** A fake engine that only supports these calls. */
 const dockerOf = (calls: object) => calls as Docker;
@@ -102,7 +102,7 @@ describe('several engines', () => {
 });
 
 describe('the watch of the nodes', () => {
-  const watched = { nodes: ['n1'], filters: {}, nodeOf: () => 'n1' };
+  const watched = { nodes: ['n1'], filters: {}, nodeOf: () => 'n1', started: () => undefined };
 
   it('closes all connections if one engine refuses', async () => {
     const stream = new PassThrough();

@@ -1,9 +1,9 @@
 import { chmodSync, symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { nodeHooks } from '../../src/cluster/docker/base-image.ts';
 import { connectEngine } from '../../src/cluster/docker/engine.ts';
-import { podImages } from '../../src/cluster/docker/images.ts';
+import { nodeHooks } from '../../src/cluster/docker/images/base-image.ts';
+import { podImages } from '../../src/cluster/docker/images/images.ts';
 import { preparedSystem } from '../../src/controller/user-module.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
 import { type ImageSource, imageOf } from '../../src/system/definition.ts';

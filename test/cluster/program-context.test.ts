@@ -1,7 +1,7 @@
 import { mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { programContext } from '../../src/cluster/docker/program-context.ts';
+import { programContext } from '../../src/cluster/docker/images/program-context.ts';
 import { withDirectory, writeFiles } from '../cli/command-line.ts';
 
 function manifest(...dependencies: string[]): string {

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Results } from '../../src/checker/verdict.ts';
 import { connectEngine, connectEngines, type Engines } from '../../src/cluster/docker/engine.ts';
-import { imageCopies, podImages } from '../../src/cluster/docker/images.ts';
+import { imageCopies, podImages } from '../../src/cluster/docker/images/images.ts';
 import { raftSystem } from '../../src/node/raft.ts';
 import { type Running, start, withDirectory } from '../cli/command-line.ts';
 import { isLong } from '../support/long.ts';

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { promised, sleep } from '../../src/base/clock.ts';
 import { ChaosError } from '../../src/base/errors.ts';
-import { type HostPorts, type MemoryHost, memoryWorld } from '../../src/base/memory/world.ts';
+import { promised, sleep } from '../../src/base/ports/clock.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import type { DiskFaults, NodeCrash } from '../../src/cluster/cluster.ts';
 import { simDisks } from '../../src/cluster/sim/disk-faults.ts';
 import { SimNode } from '../../src/cluster/sim/sim-node.ts';
 import { raft } from '../../src/node/raft.ts';
+import { type HostPorts, type MemoryHost, memoryWorld } from '../../src/simulator/world/world.ts';
 
 const eio = { kind: 'error', code: 'EIO', ratio: 1, operations: ['fdatasync'] } as const;
 const slow = { kind: 'slow', operations: ['fdatasync'], extra: { kind: 'constant', ns: 500e6 } } as const;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { Delays } from '../../src/base/conditions.ts';
+import type { Delays } from '../../src/base/ports/conditions.ts';
 import { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { raft } from '../../src/node/raft.ts';
 

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { sleep } from '../../src/base/clock.ts';
-import { virtualClock } from '../../src/base/memory/clock.ts';
+import { sleep } from '../../src/base/ports/clock.ts';
 import type { Cluster } from '../../src/cluster/cluster.ts';
 import { findLeader } from '../../src/cluster/status.ts';
+import { virtualClock } from '../../src/simulator/world/clock.ts';
 
 /** Looks for the leader for 300 ms in each second. The only node leads, and each of its answers takes the next of `delaysMs`. */
 async function leadersFound(delaysMs: readonly number[]) {

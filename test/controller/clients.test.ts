@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { present } from '../../src/base/assert.ts';
-import type { Clock } from '../../src/base/clock.ts';
-import { type VirtualClock, virtualClock } from '../../src/base/memory/clock.ts';
+import type { Clock } from '../../src/base/ports/clock.ts';
 import { seededRandom, seekableRandom } from '../../src/base/random.ts';
 import { type ClientSettings, Clients } from '../../src/controller/clients.ts';
 import type { NewOperation } from '../../src/history/operation.ts';
+import { type VirtualClock, virtualClock } from '../../src/simulator/world/clock.ts';
 import { type Client, type Completion, type Invocation, Refused } from '../../src/system/tested-node.ts';
-import { register } from '../../src/workload/register.ts';
+import { register } from '../../src/workload/catalog/register.ts';
 import { typedClient } from '../../src/workload/typed-client.ts';
 import type { WorkloadRun } from '../../src/workload/workload.ts';
 

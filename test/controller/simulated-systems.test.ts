@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { completeOptions, type GivenOptions, type LoadedSystem } from '../../src/controller/options.ts';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
 import { loadSystem } from '../../src/controller/user-module.ts';
-import { simulatedSystem } from '../../src/hosted/simulated-system.ts';
+import { simulatedSystem } from '../../src/simulator/nodejs/simulated-system.ts';
 import { run, withDirectory } from '../cli/command-line.ts';
 import { withProgramFiles } from '../support/hosted-world.ts';
 import { isLong } from '../support/long.ts';

@@ -1,15 +1,15 @@
 import { expect, it } from 'vitest';
-import { virtualClock } from '../../src/base/memory/clock.ts';
 import { seededRandom } from '../../src/base/random.ts';
-import { checkRecovery } from '../../src/checker/recovery.ts';
+import { checkRecovery } from '../../src/checker/health/recovery.ts';
 import type { Cluster } from '../../src/cluster/cluster.ts';
 import { CrashWatch } from '../../src/controller/crash-watch.ts';
 import { awaitRecovery, requireWorkingClients } from '../../src/controller/recovery.ts';
 import { RunTally } from '../../src/controller/run-tally.ts';
 import type { Operation } from '../../src/history/operation.ts';
+import { virtualClock } from '../../src/simulator/world/clock.ts';
 import type { Completion, Invocation } from '../../src/system/tested-node.ts';
+import { queue } from '../../src/workload/catalog/queue.ts';
 import { finishWorkload } from '../../src/workload/final-reads.ts';
-import { queue } from '../../src/workload/queue.ts';
 import type { WorkloadRun } from '../../src/workload/workload.ts';
 
 /** None of these nodes crashes. */

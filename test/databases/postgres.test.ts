@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { completeOptions } from '../../src/controller/options.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import { preparedSystem } from '../../src/controller/user-module.ts';
-import { postgres } from '../../src/databases/postgres.ts';
+import { postgres } from '../../src/simulator/databases/postgres.ts';
 import type { SystemDefinition } from '../../src/system/definition.ts';
 import { withProgramFiles } from '../support/hosted-world.ts';
 import { isLong } from '../support/long.ts';

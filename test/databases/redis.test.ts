@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { memoryWorld } from '../../src/base/memory/world.ts';
 import { completeOptions } from '../../src/controller/options.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import { loadSystem } from '../../src/controller/user-module.ts';
-import { redis } from '../../src/databases/redis.ts';
+import { redis } from '../../src/simulator/databases/redis.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 import type { SimulatedMachine } from '../../src/system/definition.ts';
 import { isLong } from '../support/long.ts';
 import { needsSimulatedRedis } from '../support/needs.ts';

@@ -17,7 +17,7 @@ const simulated = reachableFrom(
 
 /** The places that touch the real world on purpose, with the reason. */
 const exceptions: Readonly<Record<string, string>> = {
-  'base/memory/clock.ts': 'lets promise continuations run',
+  'simulator/world/clock.ts': 'lets promise continuations run',
   'raft/checksum.ts': 'computes checksums with node:zlib, which has no other effect',
   'raft/storage/manifest.ts': 'computes SHA-256 with node:crypto, which has no other effect',
   'raft/certificates.ts': 'writes the dates of certificates, which only real networks have',
@@ -43,7 +43,12 @@ describe('nothing of the real world reaches a simulation', () => {
   ];
 
   it('is made of what it should be made of', () => {
-    for (const file of ['node/program/node.ts', 'raft/driver.ts', 'raft/storage/file-storage.ts', 'nemesis/disk.ts']) {
+    for (const file of [
+      'node/program/node.ts',
+      'raft/driver/driver.ts',
+      'raft/storage/file-storage.ts',
+      'nemesis/faults/disk.ts',
+    ]) {
       expect(simulated).toContain(file);
     }
     expect(Object.keys(exceptions).filter((file) => !simulated.includes(file))).toEqual([]);

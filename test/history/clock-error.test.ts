@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../src/base/random.ts';
 import { checkRwRegister } from '../../src/checker/elle/check.ts';
 import { checkLinearizability, modelNamed } from '../../src/checker/linearizability/check.ts';
-import { JsonlParser } from '../../src/history/jsonl.ts';
+import { JsonlParser } from '../../src/history/formats/jsonl.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { isLong } from '../support/long.ts';
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { EdnReader, parseEdn } from '../../src/history/edn.ts';
-import { EdnError, type EdnValue } from '../../src/history/edn-values.ts';
+import { EdnReader, parseEdn } from '../../src/history/formats/edn.ts';
+import { EdnError, type EdnValue } from '../../src/history/formats/edn-values.ts';
 
 /** All forms of a text, given in pieces of a size. */
 function forms(text: string, pieceLength = Number.POSITIVE_INFINITY, what: 'elements' | 'whole forms' = 'whole forms') {

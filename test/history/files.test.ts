@@ -3,12 +3,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import type { Clock } from '../../src/base/clock.ts';
-import { virtualClock } from '../../src/base/memory/clock.ts';
+import type { Clock } from '../../src/base/ports/clock.ts';
 import { FileSink } from '../../src/history/file-sink.ts';
 import type { NewOperation, Operation } from '../../src/history/operation.ts';
 import { readHistory, takeHistory } from '../../src/history/read-file.ts';
 import { formatOperation, HistoryWriter } from '../../src/history/writer.ts';
+import { virtualClock } from '../../src/simulator/world/clock.ts';
 import { isLong } from '../support/long.ts';
 
 let folder: string;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { judgeHistory } from '../../src/controller/judge-history.ts';
-import { JsonlParser } from '../../src/history/jsonl.ts';
+import { JsonlParser } from '../../src/history/formats/jsonl.ts';
 
 type Line = Readonly<Record<string, unknown>>;
 

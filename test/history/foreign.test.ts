@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { UsageError } from '../../src/base/errors.ts';
-import type { HistoryFormat } from '../../src/history/format.ts';
+import type { HistoryFormat } from '../../src/history/formats/format.ts';
 import { readHistory } from '../../src/history/read-file.ts';
 import { isLong } from '../support/long.ts';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { UsageError } from '../../src/base/errors.ts';
-import type { HistoryFormat } from '../../src/history/format.ts';
+import type { HistoryFormat } from '../../src/history/formats/format.ts';
 import { type ReadFile, readHistory } from '../../src/history/read-file.ts';
 
 // A failing run prints its seed and the shrunk damage; `RAFT_CHAOS_TEST_SEED` runs it again, and `RAFT_CHAOS_FUZZ_RUNS` more.

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { UsageError } from '../../src/base/errors.ts';
+import { JsonlParser } from '../../src/history/formats/jsonl.ts';
 import type { ReadHistory } from '../../src/history/history-builder.ts';
-import { JsonlParser } from '../../src/history/jsonl.ts';
 
 function parse(...lines: readonly string[]): ReadHistory {
   const parser = new JsonlParser('history.jsonl');

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { judgeHistory } from '../../src/controller/judge-history.ts';
-import { EdnHistoryParser } from '../../src/history/edn-history.ts';
-import { formatOf } from '../../src/history/format.ts';
+import { EdnHistoryParser } from '../../src/history/formats/edn-history.ts';
+import { formatOf } from '../../src/history/formats/format.ts';
 
 /** Maelstrom keeps its histories as Jepsen does, `store/latest/history.edn`: one operation a line, the values by workload. */
 function read(...lines: readonly string[]) {

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { parseEdn } from '../../src/history/edn.ts';
-import { EdnHistoryParser } from '../../src/history/edn-history.ts';
-import { ednLines, formatEdn, isIndependent } from '../../src/history/edn-writer.ts';
-import { JsonlParser } from '../../src/history/jsonl.ts';
+import { parseEdn } from '../../src/history/formats/edn.ts';
+import { EdnHistoryParser } from '../../src/history/formats/edn-history.ts';
+import { ednLines, formatEdn, isIndependent } from '../../src/history/formats/edn-writer.ts';
+import { JsonlParser } from '../../src/history/formats/jsonl.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { formatOperation } from '../../src/history/writer.ts';
 

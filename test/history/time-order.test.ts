@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../../src/base/errors.ts';
 import { checkLinearizability, modelNamed } from '../../src/checker/linearizability/check.ts';
-import { JsonlParser } from '../../src/history/jsonl.ts';
+import { JsonlParser } from '../../src/history/formats/jsonl.ts';
 import { type Operation, pairOperations } from '../../src/history/operation.ts';
 import type { Choices } from '../checker/histories.ts';
 import { checkRandomly, mutated, randomHistory, type Shared } from '../checker/invariants/random-histories.ts';

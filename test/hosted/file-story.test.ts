@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { FileStory } from '../../src/hosted/file-story.ts';
+import { FileStory } from '../../src/simulator/tracing/file-story.ts';
 import { type HostedRun, runHosted, withProgramFiles } from '../support/hosted-world.ts';
 
 /** Returns the story of a program's file operations. Each step begins with its weight, and the anomaly is about `k7`. */

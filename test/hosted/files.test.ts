@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { DiskImpairment } from '../../src/base/conditions.ts';
+import type { DiskImpairment } from '../../src/base/ports/conditions.ts';
 import { hostedMachine, runHosted, withProgramFiles } from '../support/hosted-world.ts';
 import { isLong } from '../support/long.ts';
 

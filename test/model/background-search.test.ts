@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { twoPhaseCommit } from '../../examples/two-phase-commit.ts';
-import type { Clock } from '../../src/base/clock.ts';
 import { ChaosError } from '../../src/base/errors.ts';
+import type { Clock } from '../../src/base/ports/clock.ts';
 import { searchBreadthFirst } from '../../src/model/breadth-first.ts';
 import {
   BackgroundSearch,

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { sleep } from '../../src/base/clock.ts';
+import { sleep } from '../../src/base/ports/clock.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { nodeStatus } from '../../src/cluster/status.ts';

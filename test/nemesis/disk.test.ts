@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { sleep } from '../../src/base/clock.ts';
+import { sleep } from '../../src/base/ports/clock.ts';
 import type { DiskFaults } from '../../src/cluster/cluster.ts';
 import { completeOptions } from '../../src/controller/options.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';

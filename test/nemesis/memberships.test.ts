@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../src/base/random.ts';
-import { inWords, membershipShapes, notVoting, stagesOf } from '../../src/nemesis/memberships.ts';
+import { inWords, membershipShapes, notVoting, stagesOf } from '../../src/nemesis/faults/memberships.ts';
 
 const nodes = (count: number) => Array.from({ length: count }, (_, place) => `n${place + 1}`);
 

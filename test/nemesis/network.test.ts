@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { sleep } from '../../src/base/clock.ts';
+import { sleep } from '../../src/base/ports/clock.ts';
 import type { NetworkFaults } from '../../src/cluster/cluster.ts';
 import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { completeOptions } from '../../src/controller/options.ts';

@@ -8,7 +8,7 @@ import {
   cutting,
   describe as inWords,
   type PartitionShape,
-} from '../../src/nemesis/partition-shapes.ts';
+} from '../../src/nemesis/faults/partition-shapes.ts';
 import { createNemesis } from '../../src/nemesis/spec.ts';
 
 const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'];

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { cancellableSleep, sleep } from '../../src/base/clock.ts';
+import { cancellableSleep, sleep } from '../../src/base/ports/clock.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { findLeader } from '../../src/cluster/status.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { sleep } from '../../src/base/clock.ts';
+import { sleep } from '../../src/base/ports/clock.ts';
 import { applications } from '../../src/node/program/settings.ts';
 import { type Nodes, withNodes } from './nodes.ts';
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { ChaosError } from '../../src/base/errors.ts';
-import { memoryWorld } from '../../src/base/memory/world.ts';
 import { logDamage, simulatedDirectory } from '../../src/node/simulated-log.ts';
 import { FileStorage } from '../../src/raft/storage/file-storage.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { appending, Life, message } from '../raft/storage-life.ts';
 
 /** The disk of a dead node, whose log has several segments. */

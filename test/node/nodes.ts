@@ -1,9 +1,9 @@
-import { promised } from '../../src/base/clock.ts';
-import { memoryWorld } from '../../src/base/memory/world.ts';
-import type { ApiResponse } from '../../src/base/network.ts';
+import { promised } from '../../src/base/ports/clock.ts';
+import type { ApiResponse } from '../../src/base/ports/network.ts';
 import type { ApiError } from '../../src/node/program/api-context.ts';
 import { startNode } from '../../src/node/program/node.ts';
 import { clientPort, type NodeSettings } from '../../src/node/program/settings.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 
 /** Nodes n1, n2 and so on in a simulated world, and a client beside them. */
 export class Nodes {

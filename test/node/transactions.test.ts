@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { sleep } from '../../src/base/clock.ts';
+import { sleep } from '../../src/base/ports/clock.ts';
 import { errorOf, type Nodes, withNodes } from './nodes.ts';
 
 async function transact(nodes: Nodes, ...operations: unknown[]): Promise<unknown> {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { virtualClock } from '../../src/base/memory/clock.ts';
-import { ApplicationQueue } from '../../src/raft/application-queue.ts';
+import { ApplicationQueue } from '../../src/raft/driver/application-queue.ts';
 import type { Delivery } from '../../src/raft/protocol/events.ts';
+import { virtualClock } from '../../src/simulator/world/clock.ts';
 
 function deliveries(from: number, to: number): Delivery[] {
   const payload = new Uint8Array();

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { AskedRequests } from '../../src/raft/asked-requests.ts';
+import { AskedRequests } from '../../src/raft/driver/asked-requests.ts';
 
 const MiB = 1024 * 1024;
 

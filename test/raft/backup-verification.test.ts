@@ -1,11 +1,11 @@
 import { readdirSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { promised, sleep } from '../../src/base/clock.ts';
-import type { DiskFile } from '../../src/base/disk.ts';
 import type { ChaosError } from '../../src/base/errors.ts';
-import { memoryWorld } from '../../src/base/memory/world.ts';
+import { promised, sleep } from '../../src/base/ports/clock.ts';
+import type { DiskFile } from '../../src/base/ports/disk.ts';
 import { backUp, Raft, type RaftConfig, recoverCluster } from '../../src/raft/index.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { isLong } from '../support/long.ts';
 import { bytes, configs, newDirectory, recorder, started } from './rafts.ts';
 

@@ -1,9 +1,9 @@
-import { type Clock, sleep } from '../../src/base/clock.ts';
-import { memoryWorld } from '../../src/base/memory/world.ts';
+import { type Clock, sleep } from '../../src/base/ports/clock.ts';
 import type { Random } from '../../src/base/random.ts';
 import { RaftError } from '../../src/raft/errors.ts';
 import type { Step } from '../../src/raft/protocol/events.ts';
 import { Raft } from '../../src/raft/raft.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { isLong } from '../support/long.ts';
 import { bytes } from './rafts.ts';
 

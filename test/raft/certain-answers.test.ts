@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { sleep } from '../../src/base/clock.ts';
-import { type MemoryWorld, memoryWorld } from '../../src/base/memory/world.ts';
+import { sleep } from '../../src/base/ports/clock.ts';
 import { Raft } from '../../src/raft/index.ts';
 import type { Step } from '../../src/raft/protocol/events.ts';
 import { step } from '../../src/raft/protocol/step.ts';
+import { type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.ts';
 import { bytes, recorder } from './rafts.ts';
 
 const names = ['n1', 'n2', 'n3', 'n4'];

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { promised, sleep } from '../../src/base/clock.ts';
 import { success } from '../../src/base/errors.ts';
-import type { Connection, Listener, Network, TlsOptions } from '../../src/base/network.ts';
+import { promised, sleep } from '../../src/base/ports/clock.ts';
+import type { Connection, Listener, Network, TlsOptions } from '../../src/base/ports/network.ts';
 import { realClock } from '../../src/base/real/clock.ts';
 import { tlsNetwork } from '../../src/base/real/tls-network.ts';
 import { Certificates } from '../../src/raft/certificates.ts';

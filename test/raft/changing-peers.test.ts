@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { type MemoryWorld, memoryWorld } from '../../src/base/memory/world.ts';
 import { Notices } from '../../src/raft/notices.ts';
 import { encodeFrame } from '../../src/raft/transport/frames.ts';
 import { maxRefusedDelayMs, maxUnknownNodes } from '../../src/raft/transport/limits.ts';
+import { type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.ts';
 import { addressOf, forward, hello, numbersOf, type Peer, pass, port, range, start } from './peers.ts';
 
 const peer = (id: string) => ({ id, address: addressOf(id) });

@@ -1,5 +1,5 @@
 import { describe, expect } from 'vitest';
-import { sleep } from '../../src/base/clock.ts';
+import { sleep } from '../../src/base/ports/clock.ts';
 import type { ChaosError, DeliveredMessage, Raft, StoredPosition } from '../../src/raft/index.ts';
 import { at, names, scenario } from './nodes.ts';
 import { port } from './peers.ts';

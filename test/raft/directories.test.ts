@@ -2,14 +2,14 @@ import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { ByteWriter } from '../../src/base/bytes.ts';
-import { promised } from '../../src/base/clock.ts';
-import { memoryWorld } from '../../src/base/memory/world.ts';
+import { promised } from '../../src/base/ports/clock.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import { type ChaosError, FileStorage, type RaftConfig, realClock, realDisk } from '../../src/raft/index.ts';
 import { votersAt } from '../../src/raft/member.ts';
 import { type Boot, countBoot } from '../../src/raft/storage/boot-record.ts';
 import { directoryAt } from '../../src/raft/storage/directory.ts';
 import { bootFile, writePreamble } from '../../src/raft/storage/file-format.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { hurriedClock, PlainDisk } from './plain-disk.ts';
 import { PowerCuts } from './power-cuts.ts';
 import { bytes, configs, node, started } from './rafts.ts';

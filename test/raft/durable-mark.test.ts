@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { sleep } from '../../src/base/clock.ts';
-import { memoryWorld } from '../../src/base/memory/world.ts';
+import { sleep } from '../../src/base/ports/clock.ts';
 import { FileStorage } from '../../src/raft/storage/file-storage.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { PlainDisk } from './plain-disk.ts';
 import { appending, Life, message } from './storage-life.ts';
 import { lifeOn } from './storage-script.ts';

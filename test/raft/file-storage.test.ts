@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { promised } from '../../src/base/clock.ts';
-import type { DiskFile } from '../../src/base/disk.ts';
 import type { ChaosError } from '../../src/base/errors.ts';
-import type { DiskFate } from '../../src/base/memory/disk.ts';
-import type { DiskOperation } from '../../src/base/memory/file-calls.ts';
-import { type MemoryHost, type MemoryWorld, memoryWorld } from '../../src/base/memory/world.ts';
+import { promised } from '../../src/base/ports/clock.ts';
+import type { DiskFile } from '../../src/base/ports/disk.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import { FileStorage } from '../../src/raft/storage/file-storage.ts';
 import type { Recovered } from '../../src/raft/storage/storage.ts';
+import type { DiskFate } from '../../src/simulator/world/disk.ts';
+import type { DiskOperation } from '../../src/simulator/world/file-calls.ts';
+import { type MemoryHost, type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.ts';
 import { isLong } from '../support/long.ts';
 import {
   appending,

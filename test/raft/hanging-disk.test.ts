@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import type { MemoryDisk } from '../../src/base/memory/disk.ts';
-import { memoryWorld } from '../../src/base/memory/world.ts';
 import { type Notice, Raft, type RaftError } from '../../src/raft/index.ts';
+import type { MemoryDisk } from '../../src/simulator/world/disk.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { bytes } from './rafts.ts';
 
 const hang = {

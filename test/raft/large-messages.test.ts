@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { nowMs, sleep } from '../../src/base/clock.ts';
-import { memoryWorld } from '../../src/base/memory/world.ts';
+import { nowMs, sleep } from '../../src/base/ports/clock.ts';
 import { Raft } from '../../src/raft/index.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { isLong } from '../support/long.ts';
 import { inMemory } from './rafts.ts';
 

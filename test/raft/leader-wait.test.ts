@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { virtualClock } from '../../src/base/memory/clock.ts';
+import { LeaderWait } from '../../src/raft/driver/leader-wait.ts';
 import type { Raft, RaftConfig } from '../../src/raft/index.ts';
-import { LeaderWait } from '../../src/raft/leader-wait.ts';
 import { votersAt } from '../../src/raft/member.ts';
 import type { ProtocolConfig, Role, State } from '../../src/raft/protocol/state.ts';
 import { recover } from '../../src/raft/protocol/step.ts';
+import { virtualClock } from '../../src/simulator/world/clock.ts';
 import { isLong } from '../support/long.ts';
 import { bytes, configs, inMemory, started } from './rafts.ts';
 import { empty } from './storage-life.ts';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { sleep } from '../../src/base/clock.ts';
-import { memoryWorld } from '../../src/base/memory/world.ts';
+import { sleep } from '../../src/base/ports/clock.ts';
 import { type Leadership, Raft, RaftError } from '../../src/raft/index.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { port } from './peers.ts';
 import { aloneInMemory, bytes, recorder } from './rafts.ts';
 

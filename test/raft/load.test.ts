@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { Load } from '../../src/raft/load.ts';
+import { Load } from '../../src/raft/driver/load.ts';
 
 it('bounds the memory of waiting requests, and always accepts one if no other waits', async () => {
   // Each request counts with a kibibyte in addition to its message.

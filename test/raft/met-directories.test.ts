@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { memoryWorld } from '../../src/base/memory/world.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import { identityOfStart } from '../../src/raft/storage/identity.ts';
 import { MetDirectories } from '../../src/raft/transport/met-directories.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { directories, hello } from './peers.ts';
 
 /** Ids of the starts 1 to `last`, as far as they are kept. */

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { nowMs, sleep } from '../../src/base/clock.ts';
 import { ChaosError } from '../../src/base/errors.ts';
-import { memoryWorld } from '../../src/base/memory/world.ts';
+import { nowMs, sleep } from '../../src/base/ports/clock.ts';
 import { failedDisk } from '../../src/raft/errors.ts';
 import { Raft } from '../../src/raft/index.ts';
 import { reasonOf } from '../../src/raft/transport/outage.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { bytes, recorder } from './rafts.ts';
 
 const opening = ['open', 'list', 'lock', 'sync-directory'];

@@ -1,11 +1,11 @@
 import { it } from 'vitest';
-import { type Clock, promised, sleep } from '../../src/base/clock.ts';
-import type { Disk, DiskFile } from '../../src/base/disk.ts';
 import type { Callback } from '../../src/base/errors.ts';
-import { type MemoryWorld, memoryWorld } from '../../src/base/memory/world.ts';
+import { type Clock, promised, sleep } from '../../src/base/ports/clock.ts';
+import type { Disk, DiskFile } from '../../src/base/ports/disk.ts';
 import { Raft, type RaftConfig } from '../../src/raft/index.ts';
 import type { Step } from '../../src/raft/protocol/events.ts';
 import { encodeFrame, type Frame } from '../../src/raft/transport/frames.ts';
+import { type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.ts';
 import { port } from './peers.ts';
 
 export const names = ['n1', 'n2', 'n3'];

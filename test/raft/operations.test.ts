@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { assert } from '../../src/base/assert.ts';
 import type { ChaosError } from '../../src/base/errors.ts';
-import { memoryWorld } from '../../src/base/memory/world.ts';
 import { Raft, type RaftConfig, RaftError, type StateMachine, type Step, step } from '../../src/raft/index.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { isLong } from '../support/long.ts';
 import { bytes, configs, eventually, recorder, started } from './rafts.ts';
 

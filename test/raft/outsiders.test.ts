@@ -1,5 +1,5 @@
 import { describe, expect } from 'vitest';
-import { sleep } from '../../src/base/clock.ts';
+import { sleep } from '../../src/base/ports/clock.ts';
 import type { Raft } from '../../src/raft/index.ts';
 import type { Effect, Step } from '../../src/raft/protocol/events.ts';
 import type { Message } from '../../src/raft/protocol/messages.ts';

@@ -1,8 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { lengthOf } from '../../src/base/bytes.ts';
-import { promised, sleep } from '../../src/base/clock.ts';
-import { type MemoryWorld, memoryWorld } from '../../src/base/memory/world.ts';
-import type { Connection, Network } from '../../src/base/network.ts';
+import { promised, sleep } from '../../src/base/ports/clock.ts';
+import type { Connection, Network } from '../../src/base/ports/network.ts';
 import { realClock } from '../../src/base/real/clock.ts';
 import { tcpNetwork } from '../../src/base/real/network.ts';
 import { encodeFrame, type Frame } from '../../src/raft/transport/frames.ts';
@@ -14,6 +13,7 @@ import {
   maxWaitingBytes,
 } from '../../src/raft/transport/limits.ts';
 import { PeerTransport } from '../../src/raft/transport/peer-transport.ts';
+import { type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.ts';
 import { isLong } from '../support/long.ts';
 import { addressOf, bytesOf, directories, forward, hello, numbersOf, pass, port, range, start } from './peers.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { type MemoryWorld, memoryWorld } from '../../src/base/memory/world.ts';
-import type { Connection } from '../../src/base/network.ts';
+import type { Connection } from '../../src/base/ports/network.ts';
 import type { Frame } from '../../src/raft/transport/frames.ts';
+import { type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.ts';
 import { bytesOf, forward, hello, numbersOf, pass, port, range, start } from './peers.ts';
 
 function cutBoth(world: MemoryWorld, verb: 'cut' | 'heal'): void {

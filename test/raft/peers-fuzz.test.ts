@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { type MemoryWorld, memoryWorld } from '../../src/base/memory/world.ts';
-import type { Connection } from '../../src/base/network.ts';
+import type { Connection } from '../../src/base/ports/network.ts';
 import { type Random, seededRandom } from '../../src/base/random.ts';
 import { encodeFrame, type Frame } from '../../src/raft/transport/frames.ts';
+import { type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.ts';
 import { flipped, fuzzCount, joined, mutated, pieces, randomBytes, validFrames } from './fuzz.ts';
 import { addressOf, forward, hello, numbersOf, pass, port, range, start } from './peers.ts';
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { LinkCondition } from '../../src/base/conditions.ts';
-import { type MemoryWorld, memoryWorld } from '../../src/base/memory/world.ts';
+import type { LinkCondition } from '../../src/base/ports/conditions.ts';
 import { encodeFrame, type Frame } from '../../src/raft/transport/frames.ts';
 import { earlierLifeMs } from '../../src/raft/transport/limits.ts';
+import { type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.ts';
 import { forward, hello, numbersOf, pass, port, range, start } from './peers.ts';
 
 const SEEDS = range(1, 10);

@@ -1,8 +1,8 @@
 import { connect } from 'node:net';
 import { type TLSSocket, connect as tlsConnect } from 'node:tls';
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { promised, sleep } from '../../src/base/clock.ts';
-import { formatAddress, type Network, type TlsOptions } from '../../src/base/network.ts';
+import { promised, sleep } from '../../src/base/ports/clock.ts';
+import { formatAddress, type Network, type TlsOptions } from '../../src/base/ports/network.ts';
 import { realClock } from '../../src/base/real/clock.ts';
 import { tcpNetwork } from '../../src/base/real/network.ts';
 import { tlsNetwork } from '../../src/base/real/tls-network.ts';

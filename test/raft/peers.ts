@@ -1,12 +1,12 @@
-import type { Clock } from '../../src/base/clock.ts';
 import { type Outcome, success } from '../../src/base/errors.ts';
-import type { MemoryWorld } from '../../src/base/memory/world.ts';
-import type { Network } from '../../src/base/network.ts';
+import type { Clock } from '../../src/base/ports/clock.ts';
+import type { Network } from '../../src/base/ports/network.ts';
 import { withoutStarts } from '../../src/raft/codec/directories.ts';
 import type { Message } from '../../src/raft/protocol/messages.ts';
 import { encodeFrame, type Frame, newestVersion } from '../../src/raft/transport/frames.ts';
 import type { DirectoryMemory } from '../../src/raft/transport/met-directories.ts';
 import { PeerTransport } from '../../src/raft/transport/peer-transport.ts';
+import type { MemoryWorld } from '../../src/simulator/world/world.ts';
 
 export const port = 7000;
 

@@ -1,6 +1,12 @@
-import type { Clock } from '../../src/base/clock.ts';
-import { type DirectoryLock, type Disk, type DiskFile, directoryInUse, writeThenSync } from '../../src/base/disk.ts';
 import { type Callback, ChaosError, failure, success } from '../../src/base/errors.ts';
+import type { Clock } from '../../src/base/ports/clock.ts';
+import {
+  type DirectoryLock,
+  type Disk,
+  type DiskFile,
+  directoryInUse,
+  writeThenSync,
+} from '../../src/base/ports/disk.ts';
 
 /** A clock for those who wait for nothing but a turn: as fast as the machine is. */
 export const hurriedClock: Clock = {

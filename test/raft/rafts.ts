@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import { freeAddresses } from '../../examples/addresses.ts';
-import { memoryWorld } from '../../src/base/memory/world.ts';
 import { Raft, type RaftConfig, type StateMachine } from '../../src/raft/index.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 
 /** Set by the project `thread`, which runs the tests on real sockets a second time. */
 const thread = process.env['RAFT_CHAOS_TEST_THREAD'] === 'true';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { virtualClock } from '../../src/base/memory/clock.ts';
 import type { Raft, RaftConfig, RaftError, StateMachine } from '../../src/raft/index.ts';
 import { LocalApplication } from '../../src/raft/local-application.ts';
+import { virtualClock } from '../../src/simulator/world/clock.ts';
 import { bytes, configs, started } from './rafts.ts';
 
 /** Adds up numbers, and says what the sum was and is. */

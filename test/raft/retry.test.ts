@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { type Clock, sleep } from '../../src/base/clock.ts';
+import { type Clock, sleep } from '../../src/base/ports/clock.ts';
 import { RaftError } from '../../src/raft/errors.ts';
-import { type Pause, retried } from '../../src/raft/retry.ts';
+import { type Pause, retried } from '../../src/raft/requests/retry.ts';
 
 /** Time goes by only in timers, each of which fires so much later than it was to. */
 function clockThatIsLate(lateMs: number): Clock {

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { virtualClock } from '../../src/base/memory/clock.ts';
 import { RaftError } from '../../src/raft/errors.ts';
 import type { Stamp } from '../../src/raft/protocol/messages.ts';
 import type { Raft } from '../../src/raft/raft.ts';
-import { retried } from '../../src/raft/retry.ts';
-import { Session } from '../../src/raft/session.ts';
+import { retried } from '../../src/raft/requests/retry.ts';
+import { Session } from '../../src/raft/requests/session.ts';
+import { virtualClock } from '../../src/simulator/world/clock.ts';
 import { isLong } from '../support/long.ts';
 import { aloneInMemory, bytes, inMemory, recorder } from './rafts.ts';
 

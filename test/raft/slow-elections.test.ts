@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { nowMs } from '../../src/base/clock.ts';
-import { type MemoryWorld, memoryWorld } from '../../src/base/memory/world.ts';
+import { nowMs } from '../../src/base/ports/clock.ts';
 import { Raft, type RaftPorts } from '../../src/raft/index.ts';
+import { type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.ts';
 
 const ids = ['n1', 'n2', 'n3'];
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { type Callback, ChaosError, failure, type Outcome, success } from '../../src/base/errors.ts';
+import { SnapshotStore } from '../../src/raft/driver/snapshot-store.ts';
 import type { SnapshotMeta } from '../../src/raft/protocol/messages.ts';
-import { SnapshotStore } from '../../src/raft/snapshot-store.ts';
 import type { SnapshotPiece, Storage, StoredPiece } from '../../src/raft/storage/storage.ts';
 import { hurriedClock } from './plain-disk.ts';
 

@@ -1,5 +1,5 @@
-import { type Clock, promised } from '../../src/base/clock.ts';
 import type { ChaosError } from '../../src/base/errors.ts';
+import { type Clock, promised } from '../../src/base/ports/clock.ts';
 import type { Random } from '../../src/base/random.ts';
 import type { Write } from '../../src/raft/protocol/events.ts';
 import type { Configuration, Entry, SnapshotMeta } from '../../src/raft/protocol/messages.ts';

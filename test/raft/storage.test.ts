@@ -2,10 +2,10 @@ import { mkdtempSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { memoryWorld } from '../../src/base/memory/world.ts';
 import { realClock } from '../../src/base/real/clock.ts';
 import { realDisk } from '../../src/base/real/disk.ts';
 import { FileStorage } from '../../src/raft/storage/file-storage.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { storageConformance } from './conformance/storage.ts';
 
 /** So small that a log has many. */

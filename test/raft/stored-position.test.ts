@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { sleep } from '../../src/base/clock.ts';
+import { sleep } from '../../src/base/ports/clock.ts';
 import type { ChaosError, Raft, RaftConfig, StoredPosition, StreamedStateMachine } from '../../src/raft/index.ts';
 import { at, type Nodes, scenario } from './nodes.ts';
 import { bytes, configs, eventually, node, recorder, started } from './rafts.ts';

@@ -2,8 +2,8 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { memoryWorld } from '../../src/base/memory/world.ts';
 import { type Leadership, Raft, type RaftConfig } from '../../src/raft/index.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { isLong } from '../support/long.ts';
 import { bytes, configs, eventually, node, received, recorder, started } from './rafts.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { Clock } from '../../src/base/clock.ts';
+import type { Clock } from '../../src/base/ports/clock.ts';
 import { seededRandom } from '../../src/base/random.ts';
-import { Timers } from '../../src/raft/timers.ts';
+import { Timers } from '../../src/raft/driver/timers.ts';
 
 /** A clock whose timers fire when the test says so, as late as it likes. */
 function lateClock() {

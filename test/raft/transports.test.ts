@@ -1,11 +1,11 @@
-import { promised } from '../../src/base/clock.ts';
-import { type HostPorts, memoryWorld } from '../../src/base/memory/world.ts';
-import { formatAddress, type Listener, type Network, parseAddress } from '../../src/base/network.ts';
+import { promised } from '../../src/base/ports/clock.ts';
+import { formatAddress, type Listener, type Network, parseAddress } from '../../src/base/ports/network.ts';
 import { realClock } from '../../src/base/real/clock.ts';
 import { tcpNetwork } from '../../src/base/real/network.ts';
 import { tlsNetwork } from '../../src/base/real/tls-network.ts';
 import type { NodeId } from '../../src/raft/protocol/messages.ts';
 import { PeerTransport } from '../../src/raft/transport/peer-transport.ts';
+import { type HostPorts, memoryWorld } from '../../src/simulator/world/world.ts';
 import { makeAuthority } from '../support/certificates.ts';
 import { isLong } from '../support/long.ts';
 import { needsOpenssl } from '../support/needs.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { memoryWorld } from '../../src/base/memory/world.ts';
 import { Raft } from '../../src/raft/index.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { aloneInMemory, bytes, recorder } from './rafts.ts';
 
 /** Three nodes in memory without a state machine, which compact often. `again` makes the node anew after it was stopped. */

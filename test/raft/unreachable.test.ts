@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { memoryWorld } from '../../src/base/memory/world.ts';
 import { type Clock, type Connection, type Network, Raft } from '../../src/raft/index.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { bytes } from './rafts.ts';
 
 /** A node n1 whose peers are at these addresses, with its notices. */

@@ -1,4 +1,4 @@
-import type { Connection, Network } from '../../src/base/network.ts';
+import type { Connection, Network } from '../../src/base/ports/network.ts';
 import { encodeFrame, FrameReader, oldestVersion } from '../../src/raft/transport/frames.ts';
 import { maxGreetingBytes } from '../../src/raft/transport/limits.ts';
 

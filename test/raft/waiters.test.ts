@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { virtualClock } from '../../src/base/memory/clock.ts';
-import { Waiters } from '../../src/raft/waiters.ts';
+import { Waiters } from '../../src/raft/requests/waiters.ts';
+import { virtualClock } from '../../src/simulator/world/clock.ts';
 
 function scene() {
   const clock = virtualClock();

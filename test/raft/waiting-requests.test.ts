@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { Outcome } from '../../src/base/errors.ts';
-import { virtualClock } from '../../src/base/memory/clock.ts';
+import { type Place, WaitingRequests } from '../../src/raft/driver/waiting-requests.ts';
 import { RaftError } from '../../src/raft/errors.ts';
-import { type Place, WaitingRequests } from '../../src/raft/waiting-requests.ts';
+import { virtualClock } from '../../src/simulator/world/clock.ts';
 
 const place = { ok: true, index: 7, position: 5 } as const;
 

@@ -2,8 +2,8 @@ import { expect, it } from 'vitest';
 import { checkRegister } from '../../src/checker/linearizability/register.ts';
 import type { FaultRecord } from '../../src/checker/verdict.ts';
 import type { Operation } from '../../src/history/operation.ts';
-import { pairsOf } from '../../src/report/cited-operations.ts';
-import { clientLanes } from '../../src/report/client-lanes.ts';
+import { pairsOf } from '../../src/report/sections/cited-operations.ts';
+import { clientLanes } from '../../src/report/timeline/client-lanes.ts';
 
 /** A call that starts at second `place` and takes half a second. */
 function call(place: number, process: number, f: string, value: unknown): Operation[] {

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { quantile } from '../../src/base/quantile.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { clientOperations } from '../../src/report/outcomes.ts';
-import { latencyQuantiles, latencyScatter, throughput } from '../../src/report/series.ts';
-import { buildTimeline } from '../../src/report/timeline.ts';
+import { latencyQuantiles, latencyScatter, throughput } from '../../src/report/timeline/series.ts';
+import { buildTimeline } from '../../src/report/timeline/timeline.ts';
 import { emptyRun, lostRun, SECOND, validRun } from './fixture-run.ts';
 
 const NONE = new Set<number>();

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { faultsOf } from '../../src/checker/faults.ts';
-import { connectionsSeen } from '../../src/checker/never-hit.ts';
+import { faultsOf } from '../../src/checker/health/faults.ts';
+import { connectionsSeen } from '../../src/checker/health/never-hit.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { Html } from '../../src/report/html.ts';
 import type { RunData } from '../../src/report/input.ts';
-import { systemMap } from '../../src/report/system-map.ts';
-import { buildTimeline } from '../../src/report/timeline.ts';
+import { systemMap } from '../../src/report/sections/system-map.ts';
+import { buildTimeline } from '../../src/report/timeline/timeline.ts';
 
 const connection = (from: string, to: string, isOutside = false) => ({ from, to, port: 80, isOutside });
 

@@ -6,7 +6,13 @@ import { present } from '../../src/base/assert.ts';
 import { parseTraceLine } from '../../src/node/parse-trace.ts';
 import { raft } from '../../src/node/raft.ts';
 import { TraceCollector } from '../../src/node/trace-summary.ts';
-import { commitSteps, elections, laneMarks, rolePieces, silentStretches } from '../../src/report/lane-pieces.ts';
+import {
+  commitSteps,
+  elections,
+  laneMarks,
+  rolePieces,
+  silentStretches,
+} from '../../src/report/timeline/lane-pieces.ts';
 import { readTraces } from '../../src/report/write-report.ts';
 import { NODES, SECOND, traceStart } from './fixture-run.ts';
 import { nodeTraces, restlessTrace, traceEvents } from './fixture-traces.ts';

@@ -1,5 +1,5 @@
 import { Redis } from 'ioredis';
-import { redis } from '../../src/databases/redis.ts';
+import { redis } from '../../src/simulator/databases/redis.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
 
 /** One Redis server that keeps everything. */

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { TlsOptions } from '../../src/base/network.ts';
+import type { TlsOptions } from '../../src/base/ports/network.ts';
 
 export interface Authority {
   /** The certificate and key of a node. Its name is either an alternative DNS name or only the common name. */

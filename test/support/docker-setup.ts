@@ -1,6 +1,6 @@
 import type Docker from 'dockerode';
-import { baseImage } from '../../src/cluster/docker/base-image.ts';
 import { connectEngine } from '../../src/cluster/docker/engine.ts';
+import { baseImage } from '../../src/cluster/docker/images/base-image.ts';
 import { needsDocker } from './needs.ts';
 
 /** Runs once before all Docker tests. On a new engine, preparing the base image takes longer than a single test may. */

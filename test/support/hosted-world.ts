@@ -1,10 +1,10 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { DiskImpairment } from '../../src/base/conditions.ts';
-import { memoryWorld } from '../../src/base/memory/world.ts';
+import type { DiskImpairment } from '../../src/base/ports/conditions.ts';
 import { seededRandom } from '../../src/base/random.ts';
-import { Program } from '../../src/hosted/program.ts';
+import { Program } from '../../src/simulator/nodejs/program.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 
 export interface HostedRun {
   readonly seed?: number;

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { connectEngine } from '../../src/cluster/docker/engine.ts';
-import { findPrograms } from '../../src/databases/postgres/installed/programs.ts';
+import { findPrograms } from '../../src/simulator/databases/postgres/installed/programs.ts';
 
 /**
  * Checks whether a test can run on this machine. If something is missing, the test is skipped with a message; in CI (`CI=true`) that is
@@ -39,8 +39,8 @@ export function needsRedisTools(): boolean {
 
 /** Whether Redis is compiled for simulations. */
 export function needsSimulatedRedis(): boolean {
-  const program = new URL('../../dist/databases/redis.wasm', import.meta.url);
-  return existsSync(program) || missing('no dist/databases/redis.wasm, which `npm run redis` makes');
+  const program = new URL('../../dist/simulator/redis.wasm', import.meta.url);
+  return existsSync(program) || missing('no dist/simulator/redis.wasm, which `npm run redis` makes');
 }
 
 /**

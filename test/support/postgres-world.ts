@@ -1,7 +1,7 @@
-import { memoryWorld } from '../../src/base/memory/world.ts';
 import { seededRandom } from '../../src/base/random.ts';
-import { type PostgresOptions, postgres } from '../../src/databases/postgres.ts';
-import { Program } from '../../src/hosted/program.ts';
+import { type PostgresOptions, postgres } from '../../src/simulator/databases/postgres.ts';
+import { Program } from '../../src/simulator/nodejs/program.ts';
+import { memoryWorld } from '../../src/simulator/world/world.ts';
 
 export interface PostgresRun extends PostgresOptions {
   readonly seed?: number;

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import type { Deadline } from '../../src/base/clock.ts';
-import { virtualClock } from '../../src/base/memory/clock.ts';
+import type { Deadline } from '../../src/base/ports/clock.ts';
 import { seededRandom, seekableRandom } from '../../src/base/random.ts';
 import { checkTotalOrder } from '../../src/checker/total-order.ts';
 import { Clients } from '../../src/controller/clients.ts';
 import type { Operation } from '../../src/history/operation.ts';
+import { virtualClock } from '../../src/simulator/world/clock.ts';
 import type { Client, Invocation } from '../../src/system/tested-node.ts';
-import { broadcast } from '../../src/workload/broadcast.ts';
+import { broadcast } from '../../src/workload/catalog/broadcast.ts';
 import { finishWorkload } from '../../src/workload/final-reads.ts';
 
 const nodes = ['n1', 'n2', 'n3'];

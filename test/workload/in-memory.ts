@@ -1,11 +1,11 @@
-import { sleep } from '../../src/base/clock.ts';
-import { type VirtualClock, virtualClock } from '../../src/base/memory/clock.ts';
+import { sleep } from '../../src/base/ports/clock.ts';
 import { type Random, seekableRandom } from '../../src/base/random.ts';
 import { judge } from '../../src/checker/judge.ts';
 import type { Results } from '../../src/checker/verdict.ts';
 import { Clients } from '../../src/controller/clients.ts';
 import { checkersOf } from '../../src/controller/named-checkers.ts';
 import type { NewOperation, Operation } from '../../src/history/operation.ts';
+import { type VirtualClock, virtualClock } from '../../src/simulator/world/clock.ts';
 import { finishWorkload } from '../../src/workload/final-reads.ts';
 import { typedClient } from '../../src/workload/typed-client.ts';
 import type { Workload } from '../../src/workload/workload.ts';

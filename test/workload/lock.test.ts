@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { sleep } from '../../src/base/clock.ts';
-import { virtualClock } from '../../src/base/memory/clock.ts';
+import { sleep } from '../../src/base/ports/clock.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import { judge } from '../../src/checker/judge.ts';
 import { checkersOf } from '../../src/controller/named-checkers.ts';
 import type { Operation } from '../../src/history/operation.ts';
+import { virtualClock } from '../../src/simulator/world/clock.ts';
 import type { Completion, Invocation } from '../../src/system/tested-node.ts';
 import type { LockClient } from '../../src/system/typed-clients.ts';
-import { lock } from '../../src/workload/lock.ts';
-import { lockSet } from '../../src/workload/lock-set.ts';
+import { lock } from '../../src/workload/catalog/lock.ts';
+import { lockSet } from '../../src/workload/catalog/lock-set.ts';
 import { type Memory, runInMemory } from './in-memory.ts';
 
 it('clients always have locks to use, although each lock is replaced after some time', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { Clock } from '../../src/base/clock.ts';
 import { ChaosError, failure, type Outcome, success } from '../../src/base/errors.ts';
-import type { ApiResponse } from '../../src/base/network.ts';
+import type { Clock } from '../../src/base/ports/clock.ts';
+import type { ApiResponse } from '../../src/base/ports/network.ts';
 import { raftClients } from '../../src/node/clients.ts';
 import { isRefused, TestedNode } from '../../src/system/tested-node.ts';
 

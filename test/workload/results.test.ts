@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
-import { virtualClock } from '../../src/base/memory/clock.ts';
 import { seededRandom } from '../../src/base/random.ts';
+import { virtualClock } from '../../src/simulator/world/clock.ts';
 import type { Completion, Invocation } from '../../src/system/tested-node.ts';
 import { guardedRun } from '../../src/workload/guarded-run.ts';
 import { typedClient } from '../../src/workload/typed-client.ts';

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { sleep } from '../../src/base/clock.ts';
-import { virtualClock } from '../../src/base/memory/clock.ts';
+import { sleep } from '../../src/base/ports/clock.ts';
+import { virtualClock } from '../../src/simulator/world/clock.ts';
 import { type Completion, type Invocation, Refused } from '../../src/system/tested-node.ts';
 import type { RegisterClient } from '../../src/system/typed-clients.ts';
-import { register } from '../../src/workload/register.ts';
+import { register } from '../../src/workload/catalog/register.ts';
 import { type TypedClientPorts, typedClient } from '../../src/workload/typed-client.ts';
 
 const read: Invocation = { f: 'read', key: 'k1' };

@@ -14,19 +14,19 @@ import type {
   SetClient,
   TransactionClient,
 } from '../../src/system/typed-clients.ts';
-import { bank } from '../../src/workload/bank.ts';
-import { broadcast } from '../../src/workload/broadcast.ts';
-import { counter } from '../../src/workload/counter.ts';
-import { lock } from '../../src/workload/lock.ts';
-import { lockSet } from '../../src/workload/lock-set.ts';
-import { longFork } from '../../src/workload/long-fork.ts';
-import { queue } from '../../src/workload/queue.ts';
-import { register, sessionGuarantees } from '../../src/workload/register.ts';
+import { bank } from '../../src/workload/catalog/bank.ts';
+import { broadcast } from '../../src/workload/catalog/broadcast.ts';
+import { counter } from '../../src/workload/catalog/counter.ts';
+import { lock } from '../../src/workload/catalog/lock.ts';
+import { lockSet } from '../../src/workload/catalog/lock-set.ts';
+import { longFork } from '../../src/workload/catalog/long-fork.ts';
+import { queue } from '../../src/workload/catalog/queue.ts';
+import { register, sessionGuarantees } from '../../src/workload/catalog/register.ts';
+import { sessions } from '../../src/workload/catalog/sessions.ts';
+import { set } from '../../src/workload/catalog/set.ts';
+import { append, rwRegister } from '../../src/workload/catalog/transactions.ts';
+import { uniqueIds } from '../../src/workload/catalog/unique-ids.ts';
 import { requests } from '../../src/workload/requests.ts';
-import { sessions } from '../../src/workload/sessions.ts';
-import { set } from '../../src/workload/set.ts';
-import { append, rwRegister } from '../../src/workload/transactions.ts';
-import { uniqueIds } from '../../src/workload/unique-ids.ts';
 import type { Workload } from '../../src/workload/workload.ts';
 import { workloads } from '../../src/workload/workloads.ts';
 import { isLong } from '../support/long.ts';

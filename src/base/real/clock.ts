@@ -1,5 +1,5 @@
 import { assert } from '../assert.ts';
-import type { Clock, Timer } from '../clock.ts';
+import type { Clock, Timer } from '../ports/clock.ts';
 
 /** The machine's real clock. Time is measured from boot, so it is shared by all processes and containers on the machine. Timers never fire early. */
 export function realClock(): Clock {

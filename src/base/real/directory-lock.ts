@@ -2,8 +2,8 @@ import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import { connect, createServer, type Server } from 'node:net';
 import { join } from 'node:path';
-import { type DirectoryLock, directoryInUse } from '../disk.ts';
 import { asChaosError, type Callback, failure, success } from '../errors.ts';
+import { type DirectoryLock, directoryInUse } from '../ports/disk.ts';
 
 /**
  * Locks a directory by listening on a Unix socket inside it. The kernel closes the socket when the holder dies, so a new process can tell immediately

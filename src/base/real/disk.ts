@@ -1,8 +1,8 @@
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import type { Disk, DiskFile } from '../disk.ts';
-import { diskPathNames } from '../disk-path.ts';
 import { asChaosError, type Callback, ChaosError, failure, success } from '../errors.ts';
+import type { Disk, DiskFile } from '../ports/disk.ts';
+import { diskPathNames } from '../ports/disk-path.ts';
 import { lockDirectory } from './directory-lock.ts';
 
 /**

@@ -1,6 +1,6 @@
 import { connect as tcpConnect } from 'node:net';
 import { asChaosError } from '../errors.ts';
-import type { Network } from '../network.ts';
+import type { Network } from '../ports/network.ts';
 import { socketNetwork } from './sockets.ts';
 
 /** Creates a TCP-based `Network`. Its errors carry the OS error code, such as `ECONNREFUSED`. */

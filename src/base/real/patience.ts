@@ -1,5 +1,5 @@
 import { availableParallelism, loadavg } from 'node:os';
-import type { Deadline } from '../clock.ts';
+import type { Deadline } from '../ports/clock.ts';
 
 /** The maximum factor by which a deadline is extended on an overloaded machine. */
 const mostPatience = 10;

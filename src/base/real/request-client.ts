@@ -1,8 +1,14 @@
 import http, { type Agent, type IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Clock } from '../clock.ts';
 import { asChaosError, type Callback, ChaosError, failure, type Outcome, success } from '../errors.ts';
-import { type Address, type ApiRequest, type ApiResponse, formatAddress, type RequestClient } from '../network.ts';
+import type { Clock } from '../ports/clock.ts';
+import {
+  type Address,
+  type ApiRequest,
+  type ApiResponse,
+  formatAddress,
+  type RequestClient,
+} from '../ports/network.ts';
 
 type HttpClient = Pick<typeof http, 'Agent' | 'request'>;
 

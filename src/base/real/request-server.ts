@@ -10,7 +10,7 @@ import {
   refusedResponse,
   requestBodyLimitBytes,
   tooLargeResponse,
-} from '../network.ts';
+} from '../ports/network.ts';
 import { listenAt } from './sockets.ts';
 
 /**

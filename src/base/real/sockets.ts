@@ -8,7 +8,7 @@ import {
   formatAddress,
   type Listener,
   type Network,
-} from '../network.ts';
+} from '../ports/network.ts';
 import { rememberingLookup } from './host-names.ts';
 
 /** The behaviour that differs between TCP and TLS sockets. */

@@ -9,7 +9,7 @@ import {
   connect as tlsConnect,
 } from 'node:tls';
 import { asChaosError, ChaosError } from '../errors.ts';
-import type { Network, TlsNetwork, TlsOptions, ValidTime } from '../network.ts';
+import type { Network, TlsNetwork, TlsOptions, ValidTime } from '../ports/network.ts';
 import { socketNetwork } from './sockets.ts';
 
 /** The certificates this node authenticates with, and their validity period. */

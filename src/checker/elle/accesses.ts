@@ -1,7 +1,7 @@
 import { IntList } from '../int-list.ts';
-import { graphOf } from './graph.ts';
+import { graphOf } from './cycles/graph.ts';
+import { none, type Versions } from './registers/versions.ts';
 import { outcomes, type Transactions } from './transactions.ts';
-import { none, type Versions } from './versions.ts';
 
 /**
  * The reads and writes through which register transactions affect each other, stored as flat integer arrays. If a transaction writes a key several

@@ -1,9 +1,9 @@
 import type { Anomaly } from '../verdict.ts';
-import type { GraphBuilder, KindName, Subgraph } from './graph.ts';
+import type { GraphBuilder, KindName, Subgraph } from './cycles/graph.ts';
+import type { UnreadOrder, UnreadWriters } from './registers/unread-order.ts';
+import { none } from './registers/versions.ts';
 import type { ResolvedOptions } from './request.ts';
 import { outcomes, type Transactions } from './transactions.ts';
-import type { UnreadOrder, UnreadWriters } from './unread-order.ts';
-import { none } from './versions.ts';
 
 /** Adds an anomaly to the result. `describe` is called only if the anomaly will be listed rather than merely counted. */
 export type Report = (kind: string, describe: () => Omit<Anomaly, 'kind'>) => void;

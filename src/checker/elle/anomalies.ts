@@ -1,5 +1,5 @@
 import { noSuchName } from '../../base/errors.ts';
-import { scopes } from './cycle-classes.ts';
+import { scopes } from './cycles/cycle-classes.ts';
 
 /**
  * Maps each anomaly to the more general anomalies that it is a special case of (Adya 1999, Bailis et al. 2014, Kingsbury and Alvaro 2020). For

@@ -2,14 +2,14 @@ import type { Operation } from '../../history/operation.ts';
 import { exhaustedInWords } from '../budget.ts';
 import { type CheckerResult, counted, Findings } from '../verdict.ts';
 import type { Analysis, Report, Ruling } from './analysis.ts';
-import { type Cycle, type Cycles, describeCycle, findCycles, isRetold, noCycles } from './cycles.ts';
+import { type Cycle, type Cycles, describeCycle, findCycles, isRetold, noCycles } from './cycles/cycles.ts';
 import { judgeDurability } from './durability.ts';
-import { analyzeLists } from './list-append.ts';
+import { analyzeLists } from './lists/list-append.ts';
 import { boundaryOf, modelsRuledOutBy } from './models.ts';
+import { analyzeRegisters } from './registers/rw-register.ts';
+import { none } from './registers/versions.ts';
 import { type ResolvedOptions, resolveRequest, type TransactionOptions } from './request.ts';
-import { analyzeRegisters } from './rw-register.ts';
 import { outcomes, type Transactions } from './transactions.ts';
-import { none } from './versions.ts';
 
 export interface RegisterOptions extends TransactionOptions {
   /** The initial value of every key, or an object that maps each key to its initial value. Null always counts as an initial value too. */

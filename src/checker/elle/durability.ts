@@ -1,8 +1,8 @@
 import { addToList } from '../../base/multimap.ts';
 import { counted, Findings } from '../verdict.ts';
 import { type Analysis, isCommitted, nameOf, operationsOf } from './analysis.ts';
+import { none } from './registers/versions.ts';
 import type { Transactions } from './transactions.ts';
-import { none } from './versions.ts';
 
 export interface Durability {
   /** The acknowledged writes that are missing at the end, reported as `lost` anomalies. */

@@ -1,17 +1,17 @@
 import { type Accesses, updatesOnly } from './accesses.ts';
-import { causalOrders } from './causal-orders.ts';
-import { componentsOf } from './components.ts';
-import { type Scope, scopes } from './cycle-classes.ts';
-import { type InferredEdge, linksOf } from './cycle-edges.ts';
-import { type Events, eventsOf, type Rule } from './events.ts';
-import { firstOrder, orderLike, sortedByEdges } from './first-order.ts';
-import { type Edge, filtered, type Graph, GraphBuilder, kinds, shortestPath, withEdges } from './graph.ts';
-import { type OrderDecision, OrderSearch, type SearchBudget } from './order-search.ts';
-import { type DirectAxiom, directOrders, type Orders } from './read-axioms.ts';
-import { addProcessOrder, addRealtimeOrder, recordedOrder } from './time-order.ts';
+import { componentsOf } from './cycles/components.ts';
+import { type Scope, scopes } from './cycles/cycle-classes.ts';
+import { type InferredEdge, linksOf } from './cycles/cycle-edges.ts';
+import { type Edge, filtered, type Graph, GraphBuilder, kinds, shortestPath, withEdges } from './cycles/graph.ts';
+import { addProcessOrder, addRealtimeOrder, recordedOrder } from './cycles/time-order.ts';
+import { causalOrders } from './registers/causal-orders.ts';
+import { type Events, eventsOf, type Rule } from './registers/events.ts';
+import { firstOrder, orderLike, sortedByEdges } from './registers/first-order.ts';
+import { type OrderDecision, OrderSearch, type SearchBudget } from './registers/order-search.ts';
+import { type DirectAxiom, directOrders, type Orders } from './registers/read-axioms.ts';
+import type { VersionEdge } from './registers/version-order.ts';
+import { none } from './registers/versions.ts';
 import { outcomes, type Transactions } from './transactions.ts';
-import type { VersionEdge } from './version-order.ts';
-import { none } from './versions.ts';
 
 /**
  * An isolation level for which the checker has a decision procedure. The rules are:

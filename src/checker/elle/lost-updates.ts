@@ -1,7 +1,7 @@
 import { type Anomaly, enumeration } from '../verdict.ts';
 import { nameOf, operationsOf } from './analysis.ts';
+import { elementText, none } from './registers/versions.ts';
 import type { Transactions } from './transactions.ts';
-import { elementText, none } from './versions.ts';
 
 /** A read of a key followed by a write to that key in the same transaction. The fields identify the two micro-operations. */
 export interface Update {

@@ -1,6 +1,6 @@
 import { type Budget, unlimited } from '../budget.ts';
 import { anomalyNamed, sessionAnomalies, snapshotAnomalies, withImplying } from './anomalies.ts';
-import { type Scope, scopes } from './cycle-classes.ts';
+import { type Scope, scopes } from './cycles/cycle-classes.ts';
 import { anomaliesRuledOutBy, consistencyModelNamed, shownBy } from './models.ts';
 
 /** The models or anomalies to check. Strict serializability is the default. */

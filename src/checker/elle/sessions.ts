@@ -1,7 +1,7 @@
 import { entryOf } from '../../base/multimap.ts';
 import { describeSession, isCommitted, type Report } from './analysis.ts';
-import { isAmbiguous, isOnTrunk, type ListOrder } from './list-order.ts';
-import { none, shownList } from './versions.ts';
+import { isAmbiguous, isOnTrunk, type ListOrder } from './lists/list-order.ts';
+import { none, shownList } from './registers/versions.ts';
 
 /** One process's view of one key: the longest list it has read so far, and the last element it has appended. */
 interface Session {

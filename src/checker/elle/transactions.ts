@@ -2,8 +2,8 @@ import { addToList, entryOf } from '../../base/multimap.ts';
 import { type Operation, type RecordedPlace, RefusedOperation, sessionOf } from '../../history/operation.ts';
 import { IntList } from '../int-list.ts';
 import { textOf } from '../linearizability/values.ts';
-import { type StatedVersion, toStatedVersion } from './stated.ts';
-import { none, toValue, Versions } from './versions.ts';
+import { type StatedVersion, toStatedVersion } from './registers/stated.ts';
+import { none, toValue, Versions } from './registers/versions.ts';
 
 /** Transaction outcomes. An `info` transaction may have taken effect, and definitely did if another transaction read its writes. */
 export const outcomes = { ok: 0, info: 1, fail: 2 } as const;

@@ -1,6 +1,6 @@
 import { clientPairs, type Operation } from '../../history/operation.ts';
-import { checkAvailability } from '../availability.ts';
 import { type Checker, independently } from '../compose.ts';
+import { checkAvailability } from '../health/availability.ts';
 import { initialAt } from '../linearizability/model.ts';
 import type { CheckerResult } from '../verdict.ts';
 import { bankVocabulary, checkBank } from './bank.ts';

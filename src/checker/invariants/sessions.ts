@@ -1,6 +1,6 @@
 import { addToList, entryOf } from '../../base/multimap.ts';
 import { type Operation, type Pair, sessionOf } from '../../history/operation.ts';
-import { afterAll, circlesOf } from '../elle/version-order.ts';
+import { afterAll, circlesOf } from '../elle/registers/version-order.ts';
 import { initialAt } from '../linearizability/model.ts';
 import { type CheckerResult, citing, counted, enumeration, Findings } from '../verdict.ts';
 import { callsOf, type Vocabulary } from '../vocabulary.ts';

@@ -1,7 +1,7 @@
 import { type Budget, untilDeadline, withinBudget, withLooks } from '../budget.ts';
 import type { Item, Problem } from './model.ts';
-import { type LinearizationResult, search } from './search.ts';
-import { decideByStretches } from './stretches.ts';
+import { type LinearizationResult, search } from './search/search.ts';
+import { decideByStretches } from './search/stretches.ts';
 import { linearizationFault } from './verify.ts';
 import { problemWith } from './weaken.ts';
 

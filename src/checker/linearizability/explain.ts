@@ -3,7 +3,7 @@ import { type Anomaly, counted, enumeration } from '../verdict.ts';
 import type { ObjectCalls } from './calls.ts';
 import { twoHoldersInWords } from './holders.ts';
 import type { Call, Problem } from './model.ts';
-import { none, numberOf, stateFound, toldOrder, writersOf } from './told-order.ts';
+import { none, numberOf, stateFound, toldOrder, writersOf } from './search/told-order.ts';
 import { textOf } from './values.ts';
 import type { Witness } from './witness.ts';
 

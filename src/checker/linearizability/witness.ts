@@ -4,7 +4,7 @@ import type { Budget } from '../budget.ts';
 import { decide } from './decide.ts';
 import type { Call, Item, Problem, SequentialModel } from './model.ts';
 import { longestOrders, type OrderStep, type PartialOrder, statesDuring } from './orders.ts';
-import type { LinearizationResult } from './search.ts';
+import type { LinearizationResult } from './search/search.ts';
 import { oneAfterAll, prefixUpTo, problemUpTo, problemWith, shrunk, windowFrom } from './weaken.ts';
 
 /** A small set of calls that no order explains, regardless of the other calls in the history. */

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { cleanDocker } from '../../cluster/docker/clean.ts';
+import { cleanDocker } from '../../cluster/docker/cleanup/clean.ts';
 import { splitList } from '../option-values.ts';
 import { exitStatus, Terminal } from '../terminal.ts';
 

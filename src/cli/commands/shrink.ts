@@ -9,7 +9,7 @@ import { judgeRun } from '../../controller/judge-run.ts';
 import { formatSemantics, semanticsOf } from '../../controller/named-checkers.ts';
 import { readOriginal } from '../../controller/replay.ts';
 import { readRunHistory } from '../../controller/run-folder.ts';
-import type { HistoryFormat } from '../../history/format.ts';
+import type { HistoryFormat } from '../../history/formats/format.ts';
 import type { Operation } from '../../history/operation.ts';
 import { readHistory } from '../../history/read-file.ts';
 import { isModule } from '../../nemesis/spec.ts';

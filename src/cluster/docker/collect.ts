@@ -5,7 +5,7 @@ import { present } from '../../base/assert.ts';
 import { asChaosError } from '../../base/errors.ts';
 import { lastLines } from '../last-lines.ts';
 import { engineMessage, engineStatus } from './engine.ts';
-import { onDisk, untar } from './untar.ts';
+import { onDisk, untar } from './images/untar.ts';
 
 /** The node's data directory inside its container. */
 export const dataDirectory = '/data';

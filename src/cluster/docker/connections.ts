@@ -1,5 +1,5 @@
 import type Docker from 'dockerode';
-import type { NodeConnection } from '../../checker/never-hit.ts';
+import type { NodeConnection } from '../../checker/health/never-hit.ts';
 import type { Pod } from './make-pods.ts';
 import { overlaps, subnetOfAddress } from './network.ts';
 

@@ -1,13 +1,13 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { assert, present } from '../../base/assert.ts';
-import { inTime } from '../../base/clock.ts';
 import { type Callback, ChaosError, failure } from '../../base/errors.ts';
-import type { Address, ApiRequest, ApiResponse } from '../../base/network.ts';
+import { inTime } from '../../base/ports/clock.ts';
+import type { Address, ApiRequest, ApiResponse } from '../../base/ports/network.ts';
 import { realClock } from '../../base/real/clock.ts';
 import { raisePriority } from '../../base/real/priority.ts';
 import { httpRequestClient } from '../../base/real/request-client.ts';
-import type { NodeConnection } from '../../checker/never-hit.ts';
+import type { NodeConnection } from '../../checker/health/never-hit.ts';
 import {
   type ClusterPlan,
   dependenciesOf,
@@ -33,24 +33,24 @@ import {
   servingNodes,
 } from '../cluster.ts';
 import type { AgentLink } from './agent-link.ts';
+import { removeFromEngines } from './cleanup/removal.ts';
+import { armWatchdog, type Watchdog } from './cleanup/watchdog-link.ts';
 import { type ClientAddresses, clientAddresses } from './client-addresses.ts';
-import { AgentClockFaults } from './clock-faults.ts';
 import { collectNode } from './collect.ts';
-import { requireLauncher, whyNoDisks } from './compose-override.ts';
-import { findServices, restoreServices, type ServiceContainer } from './compose-project.ts';
+import { requireLauncher, whyNoDisks } from './compose/compose-override.ts';
+import { findServices, restoreServices, type ServiceContainer } from './compose/compose-project.ts';
 import { connectionsOf } from './connections.ts';
-import { AgentDiskFaults } from './disk-faults.ts';
 import { DockerNodes } from './docker-nodes.ts';
 import { connectEngine, connectEngines, type Engines } from './engine.ts';
 import { detachedNode, factsOf } from './facts.ts';
-import { podImages } from './images.ts';
-import { AgentLinkFaults } from './link-faults.ts';
+import { AgentClockFaults } from './faults/clock-faults.ts';
+import { AgentDiskFaults } from './faults/disk-faults.ts';
+import { AgentLinkFaults } from './faults/link-faults.ts';
+import { podImages } from './images/images.ts';
 import { AgentMeter } from './machine-meter.ts';
 import type { Pod } from './make-pods.ts';
 import type { NodeProcess } from './node-process.ts';
 import { untilReady } from './readiness.ts';
-import { removeFromEngines } from './removal.ts';
-import { armWatchdog, type Watchdog } from './watchdog-link.ts';
 
 export interface DockerOptions {
   /** Receives progress messages, one line each, about slow steps such as building images. */

@@ -1,19 +1,19 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { present } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
-import { type ExitCause, outsideCulprit } from '../../checker/crashes.ts';
+import { type ExitCause, outsideCulprit } from '../../checker/health/crashes.ts';
 import { type ClusterPlan, type PlannedNode, programOf, type SystemDefinition } from '../../system/definition.ts';
 import type { ClusterOptions, NodeCrash } from '../cluster.ts';
 import { restartDelayMs, Supervisor } from '../supervisor.ts';
 import { noLinkFaults } from './agent/protocol.ts';
 import type { AgentLink } from './agent-link.ts';
-import { attachPods } from './attach-pods.ts';
 import { lackedMemory, lastWords } from './collect.ts';
-import type { ServiceContainer } from './compose-project.ts';
-import type { AgentDiskFaults } from './disk-faults.ts';
+import { attachPods } from './compose/attach-pods.ts';
+import type { ServiceContainer } from './compose/compose-project.ts';
 import { clusterLabels, type Engine, type Engines, labelNames, withinMs } from './engine.ts';
-import type { PodImages } from './images.ts';
-import type { AgentLinkFaults } from './link-faults.ts';
+import type { AgentDiskFaults } from './faults/disk-faults.ts';
+import type { AgentLinkFaults } from './faults/link-faults.ts';
+import type { PodImages } from './images/images.ts';
 import { makePods, type Pod } from './make-pods.ts';
 import { type NodeExit, type NodeWatch, watchNodes } from './node-watch.ts';
 
@@ -141,6 +141,7 @@ export class DockerNodes {
       filters: { label: [`${labelNames.cluster}=${clusterId}`, `${labelNames.role}=node`] },
       nodeOf: ({ Attributes }) => Attributes[labelNames.node],
       ended: listeners.ended,
+      started: listeners.started,
     });
     this.#watch = watch;
     const { subnet } = await makePods(engines, {
@@ -189,6 +190,10 @@ export class DockerNodes {
   #listeners() {
     return {
       ended: (exit: NodeExit) => this.crashes.ended(exit),
+      started: (node: string) => {
+        this.crashes.started(node);
+        this.#options.disks?.started(node);
+      },
       linked: (node: string, link: AgentLink) => void this.links.set(node, link),
       made: (pod: Pod) => void this.#pods.set(pod.node, pod),
     };
@@ -227,6 +232,8 @@ class CrashReports {
   readonly #listeners: ((crash: NodeCrash) => void)[] = [];
   readonly #underWay = new Set<Promise<void>>();
   readonly #supervisor = new Supervisor();
+  /** The last exit of each node that has not started since. */
+  readonly #lastExits = new Map<string, NodeExit>();
   #stopped = false;
 
   constructor(witness: CrashWitness) {
@@ -240,12 +247,18 @@ class CrashReports {
   /** Must be called for every node exit, in order. Resolves once the exit has been classified, which is before any restart. */
   async ended(exit: NodeExit): Promise<void> {
     if (this.#stopped) return;
+    this.#lastExits.set(exit.node, exit);
     const classified = this.#report(exit);
     const handled = classified
-      .then((restart) => (restart === null ? undefined : this.#revive(exit.node, restart)))
+      .then((restart) => (restart === null ? undefined : this.#revive(exit, restart)))
       .finally(() => this.#underWay.delete(handled));
     this.#underWay.add(handled);
     await Promise.allSettled([classified]);
+  }
+
+  /** Cancels a pending restart of the node, which would otherwise undo a later exit. */
+  started(node: string): void {
+    this.#lastExits.delete(node);
   }
 
   /** Ignores all later exits. Resolves once the earlier ones have been reported. */
@@ -277,11 +290,11 @@ class CrashReports {
     return restart;
   }
 
-  async #revive(node: string, restart: number): Promise<void> {
+  async #revive(exit: NodeExit, restart: number): Promise<void> {
     await sleep(restartDelayMs(restart));
-    if (this.#stopped) return;
+    if (this.#stopped || this.#lastExits.get(exit.node) !== exit) return;
     // Ignore a failed restart. The recovery phase at the end of the run will notice that the node is missing.
-    await this.#witness.revive(node).catch(() => undefined);
+    await this.#witness.revive(exit.node).catch(() => undefined);
   }
 
   async #causeOf(node: string, exitCode: number | null, signalled: boolean): Promise<ExitCause> {

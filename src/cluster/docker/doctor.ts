@@ -2,20 +2,20 @@ import { randomUUID } from 'node:crypto';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type Docker from 'dockerode';
-import { combined } from '../../base/conditions.ts';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
+import { combined } from '../../base/ports/conditions.ts';
 import { patientDeadline } from '../../base/real/patience.ts';
 import { noLinkFaults, trueClocks } from './agent/protocol.ts';
 import type { AgentLink } from './agent-link.ts';
+import { removeCluster } from './cleanup/removal.ts';
 import { clientAddresses, type ReachedNode } from './client-addresses.ts';
 import { lastWords } from './collect.ts';
 import type { DockerOptions } from './docker-cluster.ts';
 import { clusterLabels, connectEngine } from './engine.ts';
-import { podImages } from './images.ts';
+import { podImages } from './images/images.ts';
 import type { Intercepted } from './launcher.ts';
 import { startAgent, startNodeContainer } from './make-pods.ts';
 import { createNetwork } from './network.ts';
-import { removeCluster } from './removal.ts';
 
 /** A prerequisite for Docker runs, and whether this machine meets it. */
 export interface Check {

@@ -1,8 +1,8 @@
 import { present } from '../../base/assert.ts';
-import { formatAddress } from '../../base/network.ts';
+import { formatAddress } from '../../base/ports/network.ts';
 import type { ClusterFacts, DetachedNode } from '../cluster.ts';
 import { labelNames } from './engine.ts';
-import type { PodImages } from './images.ts';
+import type { PodImages } from './images/images.ts';
 import type { Pod } from './make-pods.ts';
 
 export async function factsOf(pods: readonly Pod[], images: PodImages): Promise<ClusterFacts> {

@@ -9,7 +9,7 @@ import {
   processors,
   systemCalls,
 } from './agent/system-calls.ts';
-import { nodeImageFolder } from './images.ts';
+import { nodeImageFolder } from './images/images.ts';
 
 /**
  * The path of the launcher in the node's container. The launcher is a small executable that sets up the interception of system calls and then runs

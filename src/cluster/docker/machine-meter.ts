@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { latenessMeter } from '../../base/real/lateness.ts';
-import type { MachineLoadValue } from '../../checker/machine.ts';
+import type { MachineLoadValue } from '../../checker/health/machine.ts';
 import type { MachineMeter } from '../cluster.ts';
 import type { AgentLink } from './agent-link.ts';
 

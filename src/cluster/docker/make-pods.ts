@@ -12,10 +12,10 @@ import {
 } from '../../system/definition.ts';
 import type { AgentState } from './agent/protocol.ts';
 import { type AgentLink, attachAgent } from './agent-link.ts';
-import type { BaseImage } from './base-image.ts';
 import { dataArchiveOf, dataDirectory, hasDataDirectory } from './collect.ts';
 import { type Engine, type Engines, engineMessage, engineOf, type Labels, labelNames } from './engine.ts';
-import { imageCopies, type PodImages } from './images.ts';
+import type { BaseImage } from './images/base-image.ts';
+import { imageCopies, type PodImages } from './images/images.ts';
 import { type Intercepted, launched, needsLauncher } from './launcher.ts';
 import { type ClusterNetwork, createNetwork } from './network.ts';
 import { controlOf, NodeProcess } from './node-process.ts';

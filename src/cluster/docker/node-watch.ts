@@ -72,7 +72,7 @@ export interface WatchedNodes {
   readonly nodeOf: (container: EngineActor) => string | undefined;
   /** Resolves once the cause of the exit is known. Never rejects. */
   readonly ended: (exit: NodeExit) => Promise<void>;
-  readonly started?: (node: string) => void;
+  readonly started: (node: string) => void;
 }
 
 /** Subscribes to the engines' events. Must be called before the first container is created. */
@@ -103,7 +103,7 @@ export async function watchNodes(engines: readonly Docker[], watched: WatchedNod
       life.kill = null;
       life.isAskedToEnd = false;
       life.signals.clear();
-      watched.started?.(node);
+      watched.started(node);
     } else if (Action === 'kill') {
       if (life.kill === null && !life.isAskedToEnd) life.signals.set(Number(Actor.Attributes['signal']), time);
     } else if (Action === 'destroy') {

@@ -1,9 +1,9 @@
 import { present } from '../../base/assert.ts';
-import { deadlineAfter, pollUntil, sleep } from '../../base/clock.ts';
 import { asChaosError } from '../../base/errors.ts';
-import type { DirectoryContent } from '../../base/memory/file-tree.ts';
-import type { Address, RequestClient } from '../../base/network.ts';
+import { deadlineAfter, pollUntil, sleep } from '../../base/ports/clock.ts';
+import type { Address, RequestClient } from '../../base/ports/network.ts';
 import type { BrokenRule } from '../../checker/protocol.ts';
+import type { DirectoryContent } from '../../simulator/world/file-tree.ts';
 import type { ClusterPlan, SystemDefinition } from '../../system/definition.ts';
 import type { BackupObserver, DirectoryObserver } from '../../system/observer.ts';
 import { TestedNode } from '../../system/tested-node.ts';

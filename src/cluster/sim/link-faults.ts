@@ -1,5 +1,5 @@
-import type { LinkCondition } from '../../base/conditions.ts';
-import type { MemoryNetwork } from '../../base/memory/network.ts';
+import type { LinkCondition } from '../../base/ports/conditions.ts';
+import type { MemoryNetwork } from '../../simulator/world/network.ts';
 import type { DroppedOnLink, Link } from '../cluster.ts';
 import { CutTable } from '../cut-table.ts';
 

@@ -1,7 +1,7 @@
 import { present } from '../../base/assert.ts';
 import { ByteWriter, u32At } from '../../base/bytes.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { Connection, Network } from '../../base/network.ts';
+import type { Clock } from '../../base/ports/clock.ts';
+import type { Connection, Network } from '../../base/ports/network.ts';
 import type { Echoes, NodeObservation } from '../cluster.ts';
 import { measureEchoes } from '../echoes.ts';
 

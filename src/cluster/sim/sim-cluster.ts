@@ -1,16 +1,16 @@
 import { present } from '../../base/assert.ts';
-import { type Clock, deadlineAfter, inTime, pollUntil } from '../../base/clock.ts';
-import type { Delays } from '../../base/conditions.ts';
 import { AbortedError, asChaosError, type Callback, ChaosError, failure, UsageError } from '../../base/errors.ts';
-import type { TransmissionKind } from '../../base/memory/connection.ts';
-import { drawDelayNs } from '../../base/memory/delays.ts';
-import type { VirtualLink } from '../../base/memory/link.ts';
-import { type HostPorts, type MemoryWorld, memoryWorld } from '../../base/memory/world.ts';
-import type { Address, ApiRequest, ApiResponse, RequestClient } from '../../base/network.ts';
+import { type Clock, deadlineAfter, inTime, pollUntil } from '../../base/ports/clock.ts';
+import type { Delays } from '../../base/ports/conditions.ts';
+import type { Address, ApiRequest, ApiResponse, RequestClient } from '../../base/ports/network.ts';
 import { type Random, type RenewableRandom, renewableRandom } from '../../base/random.ts';
-import { isUserCode, locationsIn } from '../../base/real/call-stack.ts';
-import type { NodeConnection } from '../../checker/never-hit.ts';
+import { isUserCode, locationsIn } from '../../base/subprocess/call-stack.ts';
+import type { NodeConnection } from '../../checker/health/never-hit.ts';
 import type { BrokenRule } from '../../checker/protocol.ts';
+import type { TransmissionKind } from '../../simulator/world/connection.ts';
+import { drawDelayNs } from '../../simulator/world/delays.ts';
+import type { VirtualLink } from '../../simulator/world/link.ts';
+import { type HostPorts, type MemoryWorld, memoryWorld } from '../../simulator/world/world.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import {
   type ClusterPlan,

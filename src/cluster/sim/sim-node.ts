@@ -1,10 +1,10 @@
 import { present } from '../../base/assert.ts';
-import { type Clock, sleep } from '../../base/clock.ts';
 import { AbortedError, UsageError } from '../../base/errors.ts';
-import type { DirectoryContent } from '../../base/memory/file-tree.ts';
-import type { MemoryHost } from '../../base/memory/world.ts';
-import type { Network } from '../../base/network.ts';
+import { type Clock, sleep } from '../../base/ports/clock.ts';
+import type { Network } from '../../base/ports/network.ts';
 import type { Random } from '../../base/random.ts';
+import type { DirectoryContent } from '../../simulator/world/file-tree.ts';
+import type { MemoryHost } from '../../simulator/world/world.ts';
 import type { ClusterPlan, SimulatedMachine, SystemDefinition } from '../../system/definition.ts';
 import type { ClusterWatch, DamageObserver, FlippedBit } from '../../system/observer.ts';
 import type { NodeCrash, NodeObservation } from '../cluster.ts';

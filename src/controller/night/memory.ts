@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { asChaosError, UsageError, writeError } from '../../base/errors.ts';
 import { checkOutput, fileIn, replaceFile } from '../../base/real/folder-files.ts';
-import { parseJson } from '../../history/json.ts';
+import { parseJson } from '../../history/formats/json.ts';
 import { isKnownFailure, isPastNight } from '../record-shapes.ts';
 import { makeDirectories } from '../run-folder.ts';
 import type { KnownFailure, Night, NightMark, PastNight } from './record.ts';

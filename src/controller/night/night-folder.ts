@@ -1,8 +1,8 @@
 import { appendFileSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import type { DirectoryLock } from '../../base/disk.ts';
 import { asChaosError, type Outcome, UsageError, writeError } from '../../base/errors.ts';
+import type { DirectoryLock } from '../../base/ports/disk.ts';
 import { lockDirectory } from '../../base/real/directory-lock.ts';
 import { allFilesIn, fileIn, replaceFile } from '../../base/real/folder-files.ts';
 import { makeDirectories } from '../run-folder.ts';

@@ -1,6 +1,6 @@
 import { relative, sep } from 'node:path';
-import { hasRestarts, restartsWarning } from '../../checker/crashes.ts';
-import { recoveredAfterMs } from '../../checker/recovery.ts';
+import { hasRestarts, restartsWarning } from '../../checker/health/crashes.ts';
+import { recoveredAfterMs } from '../../checker/health/recovery.ts';
 import { type Anomaly, asSentence, firstOfEachKind, type Results, type Validity } from '../../checker/verdict.ts';
 import type { Disturbance, NightRun, NightTest, SuccessTally } from './record.ts';
 

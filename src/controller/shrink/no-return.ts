@@ -1,5 +1,5 @@
 import { type SeekableRandom, seekableRandom } from '../../base/random.ts';
-import { defaultPatienceMs } from '../../checker/progress.ts';
+import { defaultPatienceMs } from '../../checker/health/progress.ts';
 import type { PlannedFault } from '../../nemesis/plan.ts';
 import { type ScriptedOperation, wholeEnding } from '../script.ts';
 import type { Renewal } from '../simulation.ts';

@@ -1,6 +1,6 @@
 import { nodeNames } from '../../base/node-names.ts';
-import { notVoting } from '../../nemesis/memberships.ts';
-import { cutLinks, type PartitionShape } from '../../nemesis/partition-shapes.ts';
+import { notVoting } from '../../nemesis/faults/memberships.ts';
+import { cutLinks, type PartitionShape } from '../../nemesis/faults/partition-shapes.ts';
 import type { PlannedFault } from '../../nemesis/plan.ts';
 import type { RunOptions } from '../options.ts';
 import type { Script, ScriptedOperation } from '../script.ts';

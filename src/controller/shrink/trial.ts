@@ -1,4 +1,4 @@
-import { firstOperations } from '../../checker/healthy-windows.ts';
+import { firstOperations } from '../../checker/health/healthy-windows.ts';
 import { convergenceWait } from '../../checker/invariants/convergence.ts';
 import { type Anomaly, lastLineOf, type Results } from '../../checker/verdict.ts';
 import { clientPairs, type Operation, pairOperations } from '../../history/operation.ts';

@@ -1,5 +1,5 @@
-import { hasRestarts, restartsWarning } from '../../checker/crashes.ts';
-import { notTriedIn } from '../../checker/never-hit.ts';
+import { hasRestarts, restartsWarning } from '../../checker/health/crashes.ts';
+import { notTriedIn } from '../../checker/health/never-hit.ts';
 import { firstOfEachKind, type Validity } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { SystemDefinition } from '../../system/definition.ts';

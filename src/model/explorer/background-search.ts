@@ -1,6 +1,6 @@
-import type { Clock, Timer } from '../../base/clock.ts';
 import { asChaosError } from '../../base/errors.ts';
 import { plural } from '../../base/figures.ts';
+import type { Clock, Timer } from '../../base/ports/clock.ts';
 import { LevelSearch } from '../breadth-first.ts';
 import type { Model, Property } from '../model.ts';
 import { fingerprintsOf, pathTo } from '../path.ts';

@@ -62,7 +62,7 @@ export class Run {
       if (event.type === 'timeout') this.#fired = event.timer;
       this.perform(effects);
     } catch (thrown) {
-      // A failed protocol assertion stops the node, just as it does in raft/driver.ts.
+      // A failed protocol assertion stops the node, just as it does in raft/driver/driver.ts.
       if (!(thrown instanceof AssertionError)) throw thrown;
       this.#local.failed = thrown.message;
     }

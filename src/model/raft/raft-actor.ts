@@ -12,7 +12,7 @@ import { Run } from './node-run.ts';
 import { beginningOf, initialMembers, type Protocol, type RaftScope } from './scope.ts';
 
 /**
- * A node in the model. It runs the real protocol core and drives it the same way raft/driver.ts does. An effect that waits on a write runs once the
+ * A node in the model. It runs the real protocol core and drives it the same way raft/driver/driver.ts does. An effect that waits on a write runs once the
  * disk has synced that write.
  *
  * Only the disk survives a crash. The log is written in order, so the disk may keep any prefix of the unsynced writes. A pending snapshot is a

@@ -1,5 +1,5 @@
-import type { Clock } from '../../base/clock.ts';
-import type { ApiRequest, ApiResponse } from '../../base/network.ts';
+import type { Clock } from '../../base/ports/clock.ts';
+import type { ApiRequest, ApiResponse } from '../../base/ports/network.ts';
 import { RaftError } from '../../raft/errors.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { StateAccess } from './applications.ts';

@@ -1,6 +1,6 @@
-import { type Clock, nowMs } from '../../base/clock.ts';
 import { noSuchName } from '../../base/errors.ts';
 import { entryOf } from '../../base/multimap.ts';
+import { type Clock, nowMs } from '../../base/ports/clock.ts';
 import type { StateMachine } from '../../raft/config.ts';
 import { RaftError } from '../../raft/errors.ts';
 import type { Step } from '../../raft/protocol/events.ts';

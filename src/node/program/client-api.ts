@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { asChaosError } from '../../base/errors.ts';
-import type { ApiHandler, ApiRequest, ApiResponse } from '../../base/network.ts';
+import type { ApiHandler, ApiRequest, ApiResponse } from '../../base/ports/network.ts';
 import type { Membership } from '../../raft/config.ts';
 import { RaftError } from '../../raft/errors.ts';
 import type { RaftStatus } from '../../raft/status.ts';

@@ -1,5 +1,5 @@
 import type { AnyStateMachine } from '../../raft/config.ts';
-import type { DriverTrace } from '../../raft/driver-ports.ts';
+import type { DriverTrace } from '../../raft/driver/driver-ports.ts';
 import type { RaftError } from '../../raft/errors.ts';
 import type { RaftPorts } from '../../raft/member.ts';
 import type { NoticeCode } from '../../raft/notices.ts';

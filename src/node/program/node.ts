@@ -1,10 +1,10 @@
 import { joined } from '../../base/bytes.ts';
-import { type Clock, promised } from '../../base/clock.ts';
-import type { Disk } from '../../base/disk.ts';
-import { formatAddress, type Network, type RequestClient, type RequestServer } from '../../base/network.ts';
+import { type Clock, promised } from '../../base/ports/clock.ts';
+import type { Disk } from '../../base/ports/disk.ts';
+import { formatAddress, type Network, type RequestClient, type RequestServer } from '../../base/ports/network.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 import type { RaftConfig } from '../../raft/config.ts';
-import type { DriverTrace } from '../../raft/driver-ports.ts';
+import type { DriverTrace } from '../../raft/driver/driver-ports.ts';
 import type { ProtocolHooks, RaftPorts, ThreadHooks } from '../../raft/member.ts';
 import type { NoticeCode } from '../../raft/notices.ts';
 import { step } from '../../raft/protocol/step.ts';

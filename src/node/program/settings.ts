@@ -1,7 +1,7 @@
 import { ChaosError } from '../../base/errors.ts';
 import type { Compaction } from '../../raft/config.ts';
+import type { Timing } from '../../raft/driver/timers.ts';
 import type { NodeLimits } from '../../raft/member.ts';
-import type { Timing } from '../../raft/timers.ts';
 
 /** The port on which a node listens for its peers. All nodes use the same port, because each has its own network namespace. */
 export const peerPort = 7000;

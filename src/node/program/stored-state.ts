@@ -1,8 +1,8 @@
 import { assert } from '../../base/assert.ts';
 import { ByteReader, ByteWriter, joined } from '../../base/bytes.ts';
-import { type Clock, promised, sleep } from '../../base/clock.ts';
-import type { Disk, DiskFile } from '../../base/disk.ts';
 import { asChaosError, type ChaosError } from '../../base/errors.ts';
+import { type Clock, promised, sleep } from '../../base/ports/clock.ts';
+import type { Disk, DiskFile } from '../../base/ports/disk.ts';
 import { checksum } from '../../raft/checksum.ts';
 import type { DeliveredMessage } from '../../raft/deliveries.ts';
 import type { NodeState } from './node-state.ts';

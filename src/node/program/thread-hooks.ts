@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.ts';
+import type { Clock } from '../../base/ports/clock.ts';
 import { batchedAppender } from '../../base/real/batched-file.ts';
 import type { ProtocolHooks } from '../../raft/member.ts';
 import { protocolHooks } from './node.ts';

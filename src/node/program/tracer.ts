@@ -1,4 +1,4 @@
-import type { DriverTrace } from '../../raft/driver-ports.ts';
+import type { DriverTrace } from '../../raft/driver/driver-ports.ts';
 import { latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Configuration, Entry, Message } from '../../raft/protocol/messages.ts';
 import { leaderOf, type State } from '../../raft/protocol/state.ts';

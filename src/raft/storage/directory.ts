@@ -1,5 +1,5 @@
-import { type Clock, promised } from '../../base/clock.ts';
-import type { DirectoryLock, Disk, DiskFile } from '../../base/disk.ts';
+import { type Clock, promised } from '../../base/ports/clock.ts';
+import type { DirectoryLock, Disk, DiskFile } from '../../base/ports/disk.ts';
 
 export type Directory = ReturnType<typeof directoryAt>;
 export type OpenFile = ReturnType<typeof openFile>;

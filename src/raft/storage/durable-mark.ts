@@ -1,6 +1,6 @@
 import { ByteWriter } from '../../base/bytes.ts';
-import { type Clock, cancellableSleep, nowMs } from '../../base/clock.ts';
 import { ChaosError } from '../../base/errors.ts';
+import { type Clock, cancellableSleep, nowMs } from '../../base/ports/clock.ts';
 import type { Directory } from './directory.ts';
 import { logFile, markFile, openedFile, sealedFile } from './file-format.ts';
 import type { LogPlace } from './fragments.ts';

@@ -1,7 +1,7 @@
 import { assert, present } from '../../base/assert.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { Disk } from '../../base/disk.ts';
 import { asChaosError, type Callback, ChaosError, failure, success } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports/clock.ts';
+import type { Disk } from '../../base/ports/disk.ts';
 import type { Random } from '../../base/random.ts';
 import type { KnownCluster } from '../codec/directories.ts';
 import type { Write } from '../protocol/events.ts';

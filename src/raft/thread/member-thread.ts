@@ -4,13 +4,13 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { present } from '../../base/assert.ts';
 import { asChaosError, failure, success } from '../../base/errors.ts';
-import type { Application } from '../application-queue.ts';
-import type { DriverTrace } from '../driver-ports.ts';
+import type { Application } from '../driver/application-queue.ts';
+import type { DriverTrace } from '../driver/driver-ports.ts';
+import type { Place } from '../driver/waiting-requests.ts';
 import { LocalMember } from '../local-member.ts';
 import type { ProtocolHooks } from '../member.ts';
 import { realWorld } from '../real-world.ts';
-import type { RequestOptions } from '../retry.ts';
-import type { Place } from '../waiting-requests.ts';
+import type { RequestOptions } from '../requests/retry.ts';
 import { dataOfError, errorOfData } from './errors.ts';
 import type { MemberThreadData, ToApplication, ToMember, View } from './messages.ts';
 import { Outbox } from './outbox.ts';

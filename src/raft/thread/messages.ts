@@ -1,4 +1,4 @@
-import type { TlsOptions } from '../../base/network.ts';
+import type { TlsOptions } from '../../base/ports/network.ts';
 import type { LeaderChange, StoredPosition } from '../config.ts';
 import type { CheckedConfig } from '../config-checks.ts';
 import type { MemberPort } from '../local-member.ts';

@@ -1,6 +1,6 @@
-import { type Clock, nowMs, type Timer } from '../../base/clock.ts';
 import { ChaosError } from '../../base/errors.ts';
-import type { Connection } from '../../base/network.ts';
+import { type Clock, nowMs, type Timer } from '../../base/ports/clock.ts';
+import type { Connection } from '../../base/ports/network.ts';
 import type { NoticeCode, Refusal } from '../notices.ts';
 import type { NodeId } from '../protocol/messages.ts';
 import { encodeFrame, type Frame, FrameReader, type KnownDirectories, newestVersion } from './frames.ts';

@@ -1,4 +1,4 @@
-import type { Timing } from '../timers.ts';
+import type { Timing } from '../driver/timers.ts';
 
 // Limits on peer connections. They keep a faulty or hostile peer from blocking a node or exhausting its memory.
 

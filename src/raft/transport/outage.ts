@@ -1,5 +1,5 @@
-import type { Clock, Timer } from '../../base/clock.ts';
 import type { ChaosError } from '../../base/errors.ts';
+import type { Clock, Timer } from '../../base/ports/clock.ts';
 import { descriptorRemedies } from '../errors.ts';
 import type { NoticeCode } from '../notices.ts';
 import { outageMs } from './limits.ts';

@@ -1,7 +1,7 @@
 import { present } from '../../base/assert.ts';
-import type { Clock, Timer } from '../../base/clock.ts';
 import { ChaosError } from '../../base/errors.ts';
-import { type Address, type Connection, formatAddress, type Network } from '../../base/network.ts';
+import type { Clock, Timer } from '../../base/ports/clock.ts';
+import { type Address, type Connection, formatAddress, type Network } from '../../base/ports/network.ts';
 import type { NoticeCode, Refusal } from '../notices.ts';
 import type { NodeId } from '../protocol/messages.ts';
 import { encodeFrame, type Frame, FrameReader, type KnownDirectories, newestVersion, oldestVersion } from './frames.ts';

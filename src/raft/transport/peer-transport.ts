@@ -1,12 +1,12 @@
 import { assert, present } from '../../base/assert.ts';
-import { type Clock, nowMs } from '../../base/clock.ts';
 import { asChaosError, type Callback, success } from '../../base/errors.ts';
 import { addToList } from '../../base/multimap.ts';
-import { type Address, type Connection, type Listener, type Network, parseAddress } from '../../base/network.ts';
+import { type Clock, nowMs } from '../../base/ports/clock.ts';
+import { type Address, type Connection, type Listener, type Network, parseAddress } from '../../base/ports/network.ts';
 import { type MetNode, withoutStarts } from '../codec/directories.ts';
+import { defaultTiming, type Timing } from '../driver/timers.ts';
 import { type NoticeCode, Notices, type Refusal } from '../notices.ts';
 import type { Message, NodeId } from '../protocol/messages.ts';
-import { defaultTiming, type Timing } from '../timers.ts';
 import { encodeFrame, type Frame, headerBytes, type KnownDirectories } from './frames.ts';
 import { InboundConnection, type InboundEvents, type Reassembly } from './inbound-connection.ts';
 import { linkTimeouts, maxFrameBytes, maxUnidentified } from './limits.ts';

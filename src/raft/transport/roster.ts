@@ -1,4 +1,4 @@
-import { parseAddress } from '../../base/network.ts';
+import { parseAddress } from '../../base/ports/network.ts';
 import type { NodeStart } from '../codec/directories.ts';
 import type { Refusal } from '../notices.ts';
 import type { NodeId } from '../protocol/messages.ts';

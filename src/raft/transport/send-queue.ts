@@ -1,5 +1,5 @@
 import { present } from '../../base/assert.ts';
-import { type Clock, nowMs } from '../../base/clock.ts';
+import { type Clock, nowMs } from '../../base/ports/clock.ts';
 import { encodeFrame, type FragmentPosition, hasFlowControl, newestVersion } from './frames.ts';
 import { maxWaitingBytes, pingIntervalMs } from './limits.ts';
 import { SendWindow } from './send-window.ts';

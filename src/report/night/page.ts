@@ -14,10 +14,10 @@ import { runFiles } from '../../controller/run-folder.ts';
 import { commandToCopy } from '../command.ts';
 import { renderDocument } from '../document.ts';
 import { formatMoment, verdictWord } from '../format.ts';
-import { fact, verdictBadge, verdictClass, verdictSign } from '../header-section.ts';
 import { type Html, html, linkTo, type Part } from '../html.ts';
 import { kindInWords } from '../kind-words.ts';
 import { dataElement } from '../page-data.ts';
+import { fact, verdictBadge, verdictClass, verdictSign } from '../sections/header-section.ts';
 import { trendsData, trendsSection } from './trends-section.ts';
 import { atCommit, countsInWords, dateOf, intervalInWords, nightInWords, rateInWords, shortCommit } from './words.ts';
 

@@ -1,9 +1,9 @@
 import { formatCount, formatDuration, plural } from '../../base/figures.ts';
 import type { PastNight, SuccessTally } from '../../controller/night/record.ts';
 import { verdictWord } from '../format.ts';
-import { verdictClass, verdictSign } from '../header-section.ts';
 import { type Html, html } from '../html.ts';
 import type { TrendsData } from '../page-data.ts';
+import { verdictClass, verdictSign } from '../sections/header-section.ts';
 import { countsInWords, dateOf, shortCommit } from './words.ts';
 
 /** Charts recent nights, oldest first: verdicts, recovery times and the operation success rate during each kind of fault. */

@@ -1,18 +1,18 @@
 import { formatCount, formatDuration } from '../../base/figures.ts';
 import { pageFile } from '../../base/real/page-file.ts';
 import { isRecord } from '../../base/value-checks.ts';
-import { effectInWords } from '../../checker/faults.ts';
-import { recoveredAfterMs } from '../../checker/recovery.ts';
+import { effectInWords } from '../../checker/health/faults.ts';
+import { recoveredAfterMs } from '../../checker/health/recovery.ts';
 import type { FaultRecord, Results } from '../../checker/verdict.ts';
 import type { SuccessTally } from '../../controller/night/record.ts';
 import { runFiles } from '../../controller/run-folder.ts';
 import type { ListedRun } from '../../controller/run-list.ts';
-import { kinds } from '../anomalies-section.ts';
 import { renderDocument } from '../document.ts';
 import { formatTime, previewValue } from '../format.ts';
-import { verdictClass } from '../header-section.ts';
 import { type Html, html, type Part } from '../html.ts';
 import { shareOf } from '../night/trends-section.ts';
+import { kinds } from '../sections/anomalies-section.ts';
+import { verdictClass } from '../sections/header-section.ts';
 import { addressOf, judgement, startInWords, titleOf } from './live-part.ts';
 
 /** A run and its results. `results` is null if the run was not judged. */

@@ -7,9 +7,9 @@ import type { ListedRun } from '../../controller/run-list.ts';
 import type { OperationCounts } from '../../controller/run-tally.ts';
 import { renderDocument } from '../document.ts';
 import { formatMoment, verdictWord } from '../format.ts';
-import { fact, verdictBadge, verdictClass, verdictSign } from '../header-section.ts';
 import { type Html, html, linkTo, type Part } from '../html.ts';
 import { dataElement, type WatchData } from '../page-data.ts';
+import { fact, verdictBadge, verdictClass, verdictSign } from '../sections/header-section.ts';
 import type { RunUnderWay } from './watch.ts';
 
 /** Renders the running tests, which appear above the run list. */

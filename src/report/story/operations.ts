@@ -3,9 +3,9 @@ import { isRecord } from '../../base/value-checks.ts';
 import type { Anomaly } from '../../checker/verdict.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
 import { isRead } from '../../system/story.ts';
-import { findings } from '../cited-operations.ts';
 import { isDeliveries, previewValue } from '../format.ts';
 import { transactionWords } from '../micro-operations.ts';
+import { findings } from '../sections/cited-operations.ts';
 
 export const longestValue = 80;
 

@@ -1,5 +1,5 @@
 import { isRecord } from '../../base/value-checks.ts';
-import type { NodeCrashValue } from '../../checker/crashes.ts';
+import type { NodeCrashValue } from '../../checker/health/crashes.ts';
 import { MergedTraces } from '../../controller/merged-traces.ts';
 import { machinesOf } from '../../controller/options.ts';
 import { traceObserverOf } from '../../controller/own-system.ts';

@@ -6,7 +6,7 @@ import { drawLines } from '../../model/sequence-diagram.ts';
 import type { Story, StoryStep } from '../../system/story.ts';
 import { formatTime } from '../format.ts';
 import { type Html, html, type Part, trusted } from '../html.ts';
-import { faultId, operationId } from '../timeline.ts';
+import { faultId, operationId } from '../timeline/timeline.ts';
 import { decisiveStep, firstAfter, noReturnInWords } from './no-return.ts';
 
 /** The x position of the first node in the diagram and the spacing between nodes, both in pixels. */

@@ -1,10 +1,10 @@
 import { shortened } from '../../base/figures.ts';
-import { type NodeCrashValue, outsideCulprit } from '../../checker/crashes.ts';
+import { type NodeCrashValue, outsideCulprit } from '../../checker/health/crashes.ts';
 import { type FaultRecord, lastLineOf } from '../../checker/verdict.ts';
 import type { Pair } from '../../history/operation.ts';
 import type { TracedEvent, TraceStory } from '../../system/observer.ts';
 import { type Focus, isRead, type StoryStep } from '../../system/story.ts';
-import { faultId } from '../timeline.ts';
+import { faultId } from '../timeline/timeline.ts';
 import { answerInWords, askedInWords, longestValue } from './operations.ts';
 
 /** The threshold for a slow read, in nanoseconds. The story shows a read's invocation only if the read is slow. */

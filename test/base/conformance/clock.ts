@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type Clock, sleep } from '../../../src/base/clock.ts';
+import { type Clock, sleep } from '../../../src/base/ports/clock.ts';
 
 /** A clock under test, and what lets its time go by while a scenario runs. */
 export interface ClockSubject {

@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import type { Clock } from '../../../src/base/clock.ts';
-import { promised } from '../../../src/base/clock.ts';
-import type { DirectoryLock, Disk, DiskFile } from '../../../src/base/disk.ts';
 import type { ChaosError } from '../../../src/base/errors.ts';
+import type { Clock } from '../../../src/base/ports/clock.ts';
+import { promised } from '../../../src/base/ports/clock.ts';
+import type { DirectoryLock, Disk, DiskFile } from '../../../src/base/ports/disk.ts';
 
 export interface DiskSubject {
   readonly clock: Clock;

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { type Clock, promised, sleep } from '../../../src/base/clock.ts';
 import type { ChaosError } from '../../../src/base/errors.ts';
-import type { Address, Connection, ConnectionEvents, Listener, Network } from '../../../src/base/network.ts';
+import { type Clock, promised, sleep } from '../../../src/base/ports/clock.ts';
+import type { Address, Connection, ConnectionEvents, Listener, Network } from '../../../src/base/ports/network.ts';
 
 export interface NetworkSubject {
   readonly clock: Clock;

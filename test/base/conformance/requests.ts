@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { type Clock, promised, sleep } from '../../../src/base/clock.ts';
 import type { ChaosError } from '../../../src/base/errors.ts';
+import { type Clock, promised, sleep } from '../../../src/base/ports/clock.ts';
 import type {
   Address,
   ApiHandler,
@@ -8,7 +8,7 @@ import type {
   ApiResponse,
   RequestClient,
   RequestServer,
-} from '../../../src/base/network.ts';
+} from '../../../src/base/ports/network.ts';
 
 export interface RequestsSubject {
   readonly clock: Clock;

@@ -3,7 +3,7 @@ import * as calls from '../../../src/checker/linearizability/calls.ts';
 import * as known from '../../../src/checker/linearizability/check.ts';
 import * as decisions from '../../../src/checker/linearizability/decide.ts';
 import type { Problem, Semantics } from '../../../src/checker/linearizability/model.ts';
-import * as searches from '../../../src/checker/linearizability/search.ts';
+import * as searches from '../../../src/checker/linearizability/search/search.ts';
 import { linearizationFault } from '../../../src/checker/linearizability/verify.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import {

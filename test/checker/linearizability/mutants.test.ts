@@ -21,14 +21,14 @@ interface Mutant {
 const mutants: readonly Mutant[] = [
   {
     fault: 'an unread write counts as happened just before a cas',
-    file: 'configuration.js',
+    file: 'search/configuration.js',
     from: 'if (this.overwrites[call] === 1)',
     to: 'if (this.observes[call] === 0)',
     kind: 'cas-register',
   },
   {
     fault: 'of configurations, one that allows less stands for one that allows more',
-    file: 'memo.js',
+    file: 'search/memo.js',
     from: '(may[word] & ~chunk[sets + word]) === 0',
     to: '(chunk[sets + word] & ~may[word]) === 0',
     kind: 'cas-register',
@@ -36,49 +36,49 @@ const mutants: readonly Mutant[] = [
   },
   {
     fault: 'the call that completes next can wait',
-    file: 'candidates.js',
+    file: 'search/candidates.js',
     from: '&& call !== first && !(overwrites && firstIsDue)',
     to: '&& !(overwrites && firstIsDue)',
     kind: 'cas-register',
   },
   {
     fault: 'a call that overwrites can wait though one must be overwritten now',
-    file: 'candidates.js',
+    file: 'search/candidates.js',
     from: 'call !== first && !(overwrites && firstIsDue)',
     to: 'call !== first',
     kind: 'cas-register',
   },
   {
     fault: 'after an overwrite that nobody saw, not even calls that do not overwrite come',
-    file: 'candidates.js',
+    file: 'search/candidates.js',
     from: 'if (overwrites && here.invoked(call) < unseenSince)',
     to: 'if (here.invoked(call) < unseenSince)',
     kind: 'cas-register',
   },
   {
     fault: 'an overwrite that was seen counts as unseen',
-    file: 'search.js',
+    file: 'search/search.js',
     from: 'const unseen = here.overwrites[call] === 1 && !observed;',
     to: 'const unseen = here.overwrites[call] === 1;',
     kind: 'cas-register',
   },
   {
     fault: 'a state is given up though another call can bring it back',
-    file: 'needs.js',
+    file: 'search/needs.js',
     from: 'if (this.#given[state] !== 0)',
     to: 'if (false)',
     kind: 'cas-register',
   },
   {
     fault: 'no call that brings about a state is let go',
-    file: 'needs.js',
+    file: 'search/needs.js',
     from: 'return to === none || to === state || this.#needed[to] === 0 || this.#given[to] > 1;',
     to: 'return to === none || to === state;',
     kind: 'cas-register',
   },
   {
     fault: 'only calls that ask for one state see it',
-    file: 'candidates.js',
+    file: 'search/candidates.js',
     from: 'if (transitions.step(state, action[call]) !== none)',
     to: 'if (asks === null)',
     kind: 'cas-register',
@@ -92,35 +92,35 @@ const mutants: readonly Mutant[] = [
   },
   {
     fault: 'a string only grows, whatever a cas does',
-    file: 'outlook.js',
+    file: 'search/outlook.js',
     from: 'overwrites[call] === 1 || (observes[call] === 0 && isBlind[call] === 0)',
     to: 'overwrites[call] === 1',
     kind: 'kv-append, cas',
   },
   {
     fault: 'what had completed before another began may come after it',
-    file: 'timeline.js',
+    file: 'search/timeline.js',
     from: 'calls[next].invoked < time; next++',
     to: 'calls[next].invoked < time + 2; next++',
     kind: 'register',
   },
   {
     fault: 'calls of a stretch come in any order',
-    file: 'stretches.js',
+    file: 'search/stretches.js',
     from: '|| (all > 1 && !mayComeNext(trying.calls, number, way.done, from, end))',
     to: '',
     kind: 'cas-register',
   },
   {
     fault: 'ways to one state count as the same whatever has happened',
-    file: 'stretches.js',
+    file: 'search/stretches.js',
     from: 'other.done === done && ',
     to: '',
     kind: 'cas-register',
   },
   {
     fault: 'a stretch ends though a call before the last is open',
-    file: 'stretches.js',
+    file: 'search/stretches.js',
     from: 'if (completed > latest)',
     to: 'if (true)',
     kind: 'cas-register',
@@ -171,7 +171,7 @@ async function subjectWith({ file, from, to }: Mutant, name: string): Promise<Su
   const text = readFileSync(join(folder, file), 'utf8');
   expect(text.split(from)).toHaveLength(2);
   writeFileSync(join(folder, file), text.replace(from, to));
-  const parts = ['calls', 'search', 'decide', 'check'].map((part) => import(join(folder, `${part}.js`)));
+  const parts = ['calls', 'search/search', 'decide', 'check'].map((part) => import(join(folder, `${part}.js`)));
   return Object.assign({}, ...(await Promise.all(parts))) as Subject;
 }
 

@@ -5,7 +5,7 @@ import { decide } from '../../../src/checker/linearizability/decide.ts';
 import { anomalyOf } from '../../../src/checker/linearizability/explain.ts';
 import { defaultSemantics, type Problem } from '../../../src/checker/linearizability/model.ts';
 import { casRegister } from '../../../src/checker/linearizability/models/register.ts';
-import { search } from '../../../src/checker/linearizability/search.ts';
+import { search } from '../../../src/checker/linearizability/search/search.ts';
 import { prefixUpTo, problemWith } from '../../../src/checker/linearizability/weaken.ts';
 import { findWitness } from '../../../src/checker/linearizability/witness.ts';
 import type { Operation } from '../../../src/history/operation.ts';

@@ -1,13 +1,13 @@
 import { setImmediate } from 'node:timers/promises';
 import { assert, present } from '../../../src/base/assert.ts';
-import type { Clock, Timer } from '../../../src/base/clock.ts';
 import { type Callback, success } from '../../../src/base/errors.ts';
+import type { Clock, Timer } from '../../../src/base/ports/clock.ts';
 import type { Random } from '../../../src/base/random.ts';
 import { messageNumberOf } from '../../../src/model/raft/deliveries.ts';
 import { type DiskContent, dataOf, messagesIn } from '../../../src/model/raft/disk.ts';
 import type { Protocol } from '../../../src/model/raft/scope.ts';
-import type { Application } from '../../../src/raft/application-queue.ts';
-import { RaftDriver } from '../../../src/raft/driver.ts';
+import type { Application } from '../../../src/raft/driver/application-queue.ts';
+import { RaftDriver } from '../../../src/raft/driver/driver.ts';
 import type { Step, TimerName } from '../../../src/raft/protocol/events.ts';
 import type { Message, Request } from '../../../src/raft/protocol/messages.ts';
 import type { ProtocolConfig, State } from '../../../src/raft/protocol/state.ts';

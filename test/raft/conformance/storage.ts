@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import type { Clock } from '../../../src/base/clock.ts';
 import type { ChaosError } from '../../../src/base/errors.ts';
+import type { Clock } from '../../../src/base/ports/clock.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { Storage } from '../../../src/raft/storage/storage.ts';
 import { isLong } from '../../support/long.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
-import { type Clock, promised, sleep } from '../../../src/base/clock.ts';
+import { type Clock, promised, sleep } from '../../../src/base/ports/clock.ts';
 import type { Message, NodeId } from '../../../src/raft/protocol/messages.ts';
 import type { Peer, Transport } from '../../../src/raft/transport/transport.ts';
 import { message } from '../messages.ts';

@@ -2,7 +2,7 @@ import { assert, present } from '../../../src/base/assert.ts';
 import type { BrokenRule } from '../../../src/checker/protocol.ts';
 import type { ProtocolObserver } from '../../../src/node/program/node-observer.ts';
 import { ProtocolWatch } from '../../../src/node/rules/protocol-watch.ts';
-import type { DriverTrace } from '../../../src/raft/driver-ports.ts';
+import type { DriverTrace } from '../../../src/raft/driver/driver-ports.ts';
 import type { Told } from '../../../src/raft/member.ts';
 import { latestConfiguration } from '../../../src/raft/protocol/configuration.ts';
 import type { Event, Step, TimerName, Transition } from '../../../src/raft/protocol/events.ts';

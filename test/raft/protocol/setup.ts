@@ -1,4 +1,4 @@
-import type { DriverTrace } from '../../../src/raft/driver-ports.ts';
+import type { DriverTrace } from '../../../src/raft/driver/driver-ports.ts';
 import type { Step } from '../../../src/raft/protocol/events.ts';
 import type { Configuration, Entry, NodeId, Standing } from '../../../src/raft/protocol/messages.ts';
 import type { ProtocolConfig, State } from '../../../src/raft/protocol/state.ts';

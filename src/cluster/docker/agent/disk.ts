@@ -1,4 +1,4 @@
-import type { DiskImpairment } from '../../../base/conditions.ts';
+import type { DiskImpairment } from '../../../base/ports/conditions.ts';
 import type { FlippedBit } from '../../../system/observer.ts';
 import { delayInWords, type Helper } from './helper.ts';
 import type { DiskReport } from './protocol.ts';

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Delays } from '../../../base/conditions.ts';
 import { ChaosError } from '../../../base/errors.ts';
+import type { Delays } from '../../../base/ports/conditions.ts';
 import { patientDeadline } from '../../../base/real/patience.ts';
 
 /** A Perl program that does things the agent cannot do from Node.js. It replies to each request with a single line. */

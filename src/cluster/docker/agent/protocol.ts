@@ -4,8 +4,8 @@ import type {
   DiskCounters,
   DiskImpairment,
   LinkTraffic,
-} from '../../../base/conditions.ts';
-import type { Address } from '../../../base/network.ts';
+} from '../../../base/ports/conditions.ts';
+import type { Address } from '../../../base/ports/network.ts';
 import type { FlippedBit } from '../../../system/observer.ts';
 import type { Echoes } from '../../cluster.ts';
 

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import type { CombinedCondition, LinkTraffic } from '../../../base/conditions.ts';
+import type { CombinedCondition, LinkTraffic } from '../../../base/ports/conditions.ts';
 import { run } from './command.ts';
 import { delayInWords, type Helper, startHelper } from './helper.ts';
 import { serialQueue } from './in-order.ts';

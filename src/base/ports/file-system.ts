@@ -1,0 +1,98 @@
+import type { Callback } from '../errors.ts';
+
+/**
+ * File system calls as used by ordinary programs. Programs written for this project use the `Disk` interface instead. Paths are absolute and contain
+ * no `..`. Errors carry the OS error code, such as `ENOENT`.
+ */
+export interface FileCalls {
+  /** Returns a file descriptor, which may be reused after `close`. */
+  open(path: string, how: OpenHow): number;
+  close(fd: number): void;
+  /** Reads up to `length` bytes. If `position` is null, reads from the current file offset and advances it. */
+  read(fd: number, position: number | null, length: number): Uint8Array;
+  /** Returns the number of bytes written. If `position` is null, writes at the current file offset and advances it. */
+  write(fd: number, position: number | null, bytes: Uint8Array): number;
+  truncate(fd: number, length: number): void;
+  /** Makes a file's contents or a directory's entries durable. */
+  sync(fd: number): void;
+  /** Returns the status of a file, given its path or descriptor. */
+  status(file: string | number): FileStatus;
+  setStatus(file: string | number, changes: Partial<StatusThatCanBeSet>): void;
+  /** The entries of a directory, sorted by name. */
+  list(path: string): readonly DirectoryEntry[];
+  makeDirectory(path: string, mode: number): void;
+  removeDirectory(path: string): void;
+  remove(path: string): void;
+  rename(from: string, to: string): void;
+  /** Creates a hard link. */
+  link(from: string, to: string): void;
+}
+
+export interface OpenHow {
+  readonly reads: boolean;
+  readonly writes: boolean;
+  /** Whether each write goes to the end of the file. */
+  readonly appends: boolean;
+  readonly creates: boolean;
+  /** Whether the call fails if the file exists. */
+  readonly mustBeNew: boolean;
+  readonly empties: boolean;
+  /** Whether each write is durable when it returns. */
+  readonly syncs: boolean;
+  /** Whether a power loss keeps the file's unsynced writes only up to some point, without gaps. ext4 and XFS do so for appends; POSIX does not. */
+  readonly keepsOrder?: boolean;
+  /** The permissions of a new file. */
+  readonly mode: number;
+}
+
+interface StatusThatCanBeSet {
+  /** The permissions. They are stored, but nothing checks them. */
+  readonly mode: number;
+  readonly userId: number;
+  readonly groupId: number;
+  readonly readMs: number;
+  readonly writtenMs: number;
+  /** Whether the file represents a Unix socket. */
+  readonly isSocket: boolean;
+}
+
+/** The status of a file. Times are in milliseconds since the Unix epoch, according to the machine's clock. */
+export interface FileStatus extends StatusThatCanBeSet {
+  readonly isDirectory: boolean;
+  readonly bytes: number;
+  /** The file's inode number on its disk. */
+  readonly inode: number;
+  readonly changedMs: number;
+  readonly createdMs: number;
+}
+
+export interface DirectoryEntry {
+  readonly name: string;
+  readonly isDirectory: boolean;
+}
+
+/** One process's view of a simulated machine's file system. It is backed by the same simulated disk as the `Disk` interface. */
+export interface FileSystem {
+  /**
+   * Makes a synchronous file system call, which takes effect immediately. To simulate blocking, the process's clock jumps ahead by the call's
+   * duration, and the process handles no further event until that much virtual time has passed. Data that it sends later in the current event still
+   * leaves without this delay.
+   */
+  now<Name extends keyof FileCalls>(name: Name, ...given: Parameters<FileCalls[Name]>): ReturnType<FileCalls[Name]>;
+  /** Makes an asynchronous call. The process continues in the meantime, and `done` receives the result. */
+  later<Name extends keyof FileCalls>(
+    name: Name,
+    given: Parameters<FileCalls[Name]>,
+    done: Callback<ReturnType<FileCalls[Name]>>,
+  ): void;
+  /**
+   * Adds files to the simulated disk as if they had been there from the start. Does nothing if the path exists, or if it was provided earlier and has
+   * since been removed.
+   */
+  provide(path: string, image: DiskImage): void;
+}
+
+/** A file or directory that exists on a simulated disk from the start. Its contents are loaded lazily. */
+export type DiskImage =
+  | { readonly kind: 'file'; readonly size: () => number; readonly read: () => Uint8Array }
+  | { readonly kind: 'directory'; readonly list: () => readonly (readonly [name: string, image: DiskImage])[] };

@@ -1,0 +1,87 @@
+import { type ChildProcess, type ForkOptions, fork } from 'node:child_process';
+import type { Duplex } from 'node:stream';
+import { AbortedError, ChaosError, UsageError } from '../errors.ts';
+import { builtModule } from '../real/built-module.ts';
+
+export interface SubprocessRequest {
+  readonly module: string;
+  readonly task: unknown;
+}
+
+type ErrorFields = Pick<ChaosError, 'code' | 'message' | 'remedy'>;
+
+export type SubprocessResponse =
+  | { readonly kind: 'result'; readonly value: unknown }
+  | { readonly kind: 'progress'; readonly line: string }
+  | ({ readonly kind: 'error'; readonly name: string } & ErrorFields);
+
+const errorClasses: Readonly<Record<string, typeof ChaosError>> = { AbortedError, UsageError };
+
+/** A child process for user code, which may spin, exit or exhaust its memory without harm to this process. It ends when this process does. */
+export class Subprocess {
+  readonly child: ChildProcess;
+  readonly #watchdog: Duplex;
+  readonly #ended: Promise<void>;
+  #rejectCall: (error: ChaosError) => void = () => undefined;
+
+  constructor(options: Pick<ForkOptions, 'detached' | 'execArgv'>) {
+    this.child = fork(new URL('./subprocess-main.js', builtModule(import.meta.url)), {
+      ...options,
+      serialization: 'advanced',
+      stdio: ['inherit', 'inherit', 'inherit', 'ipc', 'pipe'],
+    });
+    let report = '';
+    this.#watchdog = (this.child.stdio[4] as Duplex).setEncoding('utf8').on('error', () => undefined);
+    this.#watchdog.on('data', (chunk: string) => {
+      report += chunk;
+    });
+    const closed = new Promise((resolve) => this.#watchdog.once('close', resolve));
+    const exited = new Promise<string>((resolve) => {
+      this.child.on('error', ({ message }) => resolve(message));
+      this.child.once('exit', (status, signal) => resolve(signal ?? `status ${status}`));
+    });
+    this.#ended = Promise.all([exited, closed]).then(([cause]) => this.#rejectCall(abortOf(report, cause)));
+  }
+
+  /**
+   * Calls the default export of `module` with `task` and a function that passes lines to `onProgress`. Only one call may be pending. Rejects with the
+   * ChaosError that it throws, or with an AbortedError if the process ends.
+   */
+  call<Result>(module: URL, task: unknown, onProgress?: (line: string) => void): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      this.#rejectCall = reject;
+      this.child.removeAllListeners('message').on('message', (response: SubprocessResponse) => {
+        if (response.kind === 'progress') onProgress?.(response.line);
+        if (response.kind === 'result') resolve(response.value as Result);
+        if (response.kind === 'error')
+          reject(new (errorClasses[response.name] ?? ChaosError)(response.code, response.message, response));
+      });
+      this.child.send({ module: module.href, task } satisfies SubprocessRequest, () => undefined);
+    });
+  }
+
+  /** Aborts the process if user code blocks it, now or later. After a second call, it is aborted whatever blocks it. */
+  abortIfBlocked(): void {
+    this.#watchdog.write('.');
+  }
+
+  /** Ends the process. It gets two seconds for its `exit` listeners. */
+  async end(): Promise<void> {
+    if (this.child.connected) this.child.disconnect();
+    this.#watchdog.end();
+    await this.#ended;
+  }
+}
+
+function abortOf(report: string, cause: string): AbortedError {
+  const [first = ''] = report.split('\n');
+  if (first !== '') {
+    const { code, message, remedy } = JSON.parse(first) as ErrorFields;
+    return new AbortedError(code, message, { remedy });
+  }
+  // V8 and the kernel end a process with one of these signals when it has no memory left.
+  const remedy = /^SIG(ABRT|TRAP|KILL)$/.test(cause)
+    ? 'It has probably run out of memory. Look for a leak, or raise --max-old-space-size in NODE_OPTIONS.'
+    : undefined;
+  return new AbortedError('exited', `the process of the run ended (${cause}) before there was a verdict`, { remedy });
+}

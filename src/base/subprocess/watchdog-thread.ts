@@ -1,0 +1,85 @@
+import { url as debuggerUrl, Session } from 'node:inspector/promises';
+import { Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { getHeapStatistics } from 'node:v8';
+import { workerData } from 'node:worker_threads';
+import { AbortedError } from '../errors.ts';
+import { slowdownByLoad } from '../real/patience.ts';
+import { type Activity, reportAbort, type WatchdogData, yieldRemedy } from './watchdog.ts';
+
+const { counters, timeoutMs, parentFd, canInspect } = workerData as WatchdogData;
+const tickMs = 100;
+/** The maximum factor by which the timeout is extended on an overloaded machine. */
+const maxSlowdown = 3;
+/** How long the thread may stay blocked once the user has asked to stop. */
+const graceMs = 2000;
+/** How much the process may grow while the thread is blocked. V8 aborts without a stack trace soon after that. */
+const maxBurstBytes = 2 ** 30;
+/** How much the process may grow during a run. V8 limits only its heap, and not buffers. */
+const maxGrowthBytes = getHeapStatistics().heap_size_limit;
+
+const kill = (): void => void process.kill(process.pid, 'SIGKILL');
+
+/** The parent writes a byte for each request to stop, and closes the socket when this process must end. */
+let stopRequests = 0;
+if (parentFd !== null) {
+  const killSoon = (): void => void setTimeout(kill, graceMs);
+  new Socket({ fd: parentFd, allowHalfOpen: true })
+    .on('data', (bytes) => {
+      stopRequests += bytes.length;
+    })
+    .on('end', killSoon)
+    .on('error', killSoon);
+}
+
+/** Interrupts the watched thread to see what it executes. Native code, such as `execSync`, cannot be interrupted. */
+async function inspect(): Promise<Activity> {
+  const unknown = { who: 'a program or client', where: '', isCompiling: false };
+  if (!canInspect) return unknown;
+  const session = new Session();
+  session.connectToMainThread();
+  const expression = 'globalThis[Symbol.for("raft-chaos.activity")]()';
+  const response = session.post('Runtime.evaluate', { expression, returnByValue: true }).catch(() => null);
+  const activity = (await Promise.race([response, sleep(graceMs, null)]))?.result.value as Activity | undefined;
+  session.disconnect();
+  return activity ?? unknown;
+}
+
+async function abort(code: string, what: string, remedy: string): Promise<void> {
+  const { who, where } = await inspect();
+  reportAbort(new AbortedError(code, `${who} ${what}${where}`, { remedy }), parentFd);
+  kill();
+}
+
+let heartbeats = -1;
+/** The last heartbeat. Time is counted in ticks, so that a suspended process or an overloaded machine is not taken for a loop. */
+let since = { ticks: 0, scaledMs: 0, rss: 0 };
+let idleRss = process.memoryUsage.rss();
+for (;;) {
+  await sleep(tickMs);
+  const rss = process.memoryUsage.rss();
+  const seen = Atomics.load(counters, 0);
+  // A breakpoint blocks the thread too.
+  const isWatching = Atomics.load(counters, 1) > 0 && debuggerUrl() === undefined;
+  const isCompiling = isWatching && since.ticks % 5 === 4 && (await inspect()).isCompiling;
+  since =
+    seen !== heartbeats || isCompiling
+      ? { ticks: 0, scaledMs: 0, rss }
+      : {
+          ticks: since.ticks + 1,
+          scaledMs: since.scaledMs + tickMs / Math.min(maxSlowdown, slowdownByLoad()),
+          rss: since.rss,
+        };
+  heartbeats = seen;
+  if (stopRequests > (isWatching ? 0 : 1) && since.ticks * tickMs >= graceMs)
+    await abort('interrupted', 'was stopped, as asked, while it did not yield', yieldRemedy);
+  if (!isWatching) idleRss = rss;
+  else if (rss - since.rss > maxBurstBytes || rss - idleRss > maxGrowthBytes)
+    await abort(
+      'out-of-memory',
+      `was running when the process ran out of memory (${Math.round(rss / 2 ** 20)} MiB)`,
+      'Look for a collection that grows without bound.',
+    );
+  else if (since.scaledMs >= timeoutMs && Atomics.load(counters, 0) === seen)
+    await abort('did-not-yield', `did not yield for ${timeoutMs / 1000} s`, yieldRemedy);
+}

@@ -1,0 +1,124 @@
+import { writeSync } from 'node:fs';
+import { isAbsolute } from 'node:path';
+import process from 'node:process';
+import { isMainThread, Worker } from 'node:worker_threads';
+import { parseDurationMs } from '../duration.ts';
+import { AbortedError } from '../errors.ts';
+import { builtModule } from '../real/built-module.ts';
+import { callStack, isUserCode } from './call-stack.ts';
+
+/*
+ * User code shares the harness's thread, so no timer or signal handler runs while it spins. A second thread (watchdog-thread.ts) notices that, asks
+ * this one for its stack through the inspector, and kills the process. Unwinding the stack instead would skip Node's own `finally` blocks.
+ */
+
+export interface WatchdogData {
+  /** `[0]` counts heartbeats, and `[1]` the pending calls of `withWatchdog`. */
+  readonly counters: Int32Array;
+  readonly timeoutMs: number;
+  /** The socket to the parent process (subprocess.ts), or null if this is no subprocess. */
+  readonly parentFd: number | null;
+  /** Whether the inspector can reach the watched thread. */
+  readonly canInspect: boolean;
+}
+
+/** The code that the watched thread is executing. */
+export interface Activity {
+  /** Such as `n1`. */
+  readonly who: string;
+  /** Such as ` at /srv/shop/server.js:12:3`. Empty if unknown. */
+  readonly where: string;
+  readonly isCompiling: boolean;
+}
+
+const counters = new Int32Array(new SharedArrayBuffer(8));
+const nodeLocators: (() => string | undefined)[] = [];
+let started: WatchdogData | null = null;
+
+/** Tells the watchdog that this thread makes progress. */
+export function heartbeat(): void {
+  Atomics.add(counters, 0, 1);
+}
+
+/** Registers a function that names the node or client whose code is running, if it knows. */
+export function addNodeLocator(locate: () => string | undefined): void {
+  nodeLocators.push(locate);
+}
+
+/** How long tested code may run without yielding, in milliseconds on an idle machine. Throws a UsageError if the variable is no duration. */
+export function yieldTimeoutMs(): number {
+  return parseDurationMs(process.env['RAFT_CHAOS_YIELD_TIMEOUT'] || '10s', 'RAFT_CHAOS_YIELD_TIMEOUT') || Infinity;
+}
+
+export const yieldRemedy =
+  'Look for an endless loop, query or script. In a simulation, time stands still until the code yields. If it only computes for long, raise RAFT_CHAOS_YIELD_TIMEOUT.';
+
+/** Starts the watchdog of this thread, unless it is running. */
+export function startWatchdog(parentFd: number | null): void {
+  if (started !== null) return;
+  started = { counters, timeoutMs: yieldTimeoutMs(), parentFd, canInspect: isMainThread };
+  Reflect.set(globalThis, Symbol.for('raft-chaos.activity'), activity);
+  setInterval(heartbeat, 50).unref();
+  const module = new URL('./watchdog-thread.js', builtModule(import.meta.url));
+  new Worker(module, { workerData: started, execArgv: [], trackUnmanagedFds: false }).unref();
+}
+
+/** Runs `work`, which executes user code. If that code does not yield, exhausts the memory or exits, the process ends and reports why. */
+export async function withWatchdog<Value>(work: () => Promise<Value>): Promise<Value> {
+  startWatchdog(null);
+  const allowExit = guardExit();
+  heartbeat();
+  Atomics.add(counters, 1, 1);
+  try {
+    return await work();
+  } finally {
+    Atomics.sub(counters, 1, 1);
+    allowExit();
+  }
+}
+
+let exitGuards = 0;
+
+/** Until the returned function is called, an exit of the process is reported, and has status 2. */
+export function guardExit(): () => void {
+  if (exitGuards++ === 0) process.on('exit', onExit);
+  return () => {
+    if (--exitGuards === 0) process.off('exit', onExit);
+  };
+}
+
+function onExit(): void {
+  const { who, where } = activity();
+  const error =
+    where === ''
+      ? new AbortedError('exited', 'the process exited before there was a verdict', {
+          remedy: 'Look for a promise that never settles, or an uncaught error, in the modules of the test.',
+        })
+      : new AbortedError('exited', `${who} called process.exit${where}`, { remedy: 'Throw an error instead.' });
+  reportAbort(error, started?.parentFd ?? null);
+  process.exitCode = 2;
+}
+
+/** Reports why the process is about to end: to its parent, or else on standard error. Works in any thread, and without an event loop. */
+export function reportAbort({ code, message, remedy }: AbortedError, parentFd: number | null): void {
+  try {
+    if (parentFd === null) writeSync(2, `raft-chaos: ${message}\n  ${remedy}\n`);
+    else writeSync(parentFd, `${JSON.stringify({ code, message, remedy })}\n`);
+  } catch {
+    // The reader is gone.
+  }
+}
+
+/** The inspector calls this on top of the interrupted code, so the stack is that of the interrupted code. */
+function activity(): Activity {
+  const frames = callStack(activity, 200);
+  const foreign = frames.filter((frame) => isAbsolute(frame) && isUserCode(frame));
+  const [innermost] = foreign;
+  const own = foreign.find((frame) => !frame.includes('/node_modules/'));
+  const caller = own === undefined || own === innermost ? '' : `, called from ${own}`;
+  return {
+    who: nodeLocators.map((locate) => locate()).find((name) => name !== undefined) ?? 'a module of the test',
+    where: innermost === undefined ? '' : ` at ${innermost}${caller}`,
+    isCompiling: frames.some((frame) => frame.includes('/jiti/dist/babel.')),
+  };
+}

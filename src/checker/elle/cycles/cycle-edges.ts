@@ -1,0 +1,90 @@
+import type { Events } from '../registers/events.ts';
+import { none } from '../registers/versions.ts';
+import { type Edge, type Graph, type KindName, kindNames, kinds, shortestPath } from './graph.ts';
+
+/**
+ * An edge between two transactions that no single read shows directly. It is deduced from the fact that a key must have held the value `before`
+ * earlier than the value `after`. Both are state numbers (see `Accesses`).
+ */
+export interface InferredEdge extends Edge {
+  readonly before: number;
+  readonly after: number;
+  /**
+   * The transaction whose read forces this edge. It is `none` if the edge is instead forced by snapshot isolation's rule that two writers of a key
+   * must not overlap.
+   */
+  readonly reader: number;
+}
+
+/** An edge in a cycle: transaction `from` precedes transaction `to`. */
+export interface CycleEdge {
+  readonly from: number;
+  readonly to: number;
+  readonly kind: KindName;
+  /** The proof for an edge inferred from reads. Null if the edge was observed directly. */
+  readonly inferred: Inference | null;
+}
+
+export interface Inference extends InferredEdge {
+  /**
+   * A path of dependent transactions that proves that `before` was written earlier than `after`. It starts at the writer of `before`. If `reader`
+   * read `after`, the path ends at `reader`. Otherwise it ends at the writer of `after`.
+   *
+   * Null if there is no such path, and the order is known only because the opposite order always leads to a cycle.
+   */
+  readonly by: readonly number[] | null;
+}
+
+/**
+ * Converts a cycle in the event graph, where a transaction may have separate read and write nodes, into a cycle of transactions. Each inferred edge
+ * gets a proof.
+ *
+ * `inferred` lists the inferred edges in the order in which they were found. `before(i)` must return the graph as it was before edge `i` was added,
+ * so that the proofs are not circular.
+ */
+export function linksOf(
+  events: Events,
+  cycle: readonly Edge[],
+  inferred: readonly InferredEdge[],
+  before: (edge: number) => Graph,
+): CycleEdge[] {
+  const inferenceOf = ({ from, to, kind }: Edge): Inference | null => {
+    const at = inferred.findIndex((edge) => edge.from === from && edge.to === to && edge.kind === kind);
+    const edge = inferred[at];
+    return edge === undefined ? null : { ...edge, by: supportOf(events, edge, before(at)) };
+  };
+  const transactionAt = (node: number): number => transactionOf(events, node);
+  // An edge between two transactions may be routed through auxiliary nodes. Rotate the cycle to start at a transaction, so that no such edge is cut
+  // in two.
+  const start = cycle.findIndex(({ from, kind }) => transactionAt(from) !== none && kind !== kinds.via);
+  const links: CycleEdge[] = [];
+  let open: Omit<CycleEdge, 'to'> | null = null;
+  for (const edge of [...cycle.slice(start), ...cycle.slice(0, start)]) {
+    const [from, to] = [transactionAt(edge.from), transactionAt(edge.to)];
+    if (from !== none && from !== to) {
+      open = { from, kind: kindNames[edge.kind] as KindName, inferred: inferenceOf(edge) };
+    }
+    if (to === none || open === null) continue;
+    links.push({ ...open, to });
+    open = null;
+  }
+  return links;
+}
+
+function supportOf(events: Events, edge: InferredEdge, graph: Graph): readonly number[] | null {
+  const { writers } = events.accesses;
+  const [earlier, later] = [writers[edge.before] as number, writers[edge.after] as number];
+  if (earlier === none || later === none) return [];
+  const isLaterRead = edge.kind === kinds.ww && edge.reader !== none;
+  const path = isLaterRead
+    ? shortestPath(graph, earlier + events.toWrite, edge.reader)
+    : shortestPath(graph, earlier, later + events.toWrite);
+  if (path === null) return null;
+  const transactions = [path[0]?.from ?? none, ...path.map(({ to }) => to)].map((node) => transactionOf(events, node));
+  return transactions.filter((transaction, at) => transaction !== none && transaction !== transactions[at - 1]);
+}
+
+function transactionOf({ transactions, toWrite }: Events, node: number): number {
+  if (node < transactions) return node;
+  return node >= toWrite && node < toWrite + transactions ? node - toWrite : none;
+}

@@ -1,0 +1,287 @@
+import { addToList } from '../../../base/multimap.ts';
+import type { Budget } from '../../budget.ts';
+import { IntList } from '../../int-list.ts';
+import { componentsOf } from './components.ts';
+import { type CycleClass, type Scope, scopeEdges, scopeMark } from './cycle-classes.ts';
+import {
+  edgeKindOf,
+  filtered,
+  forEachEdge,
+  type Graph,
+  GraphBuilder,
+  isPassing,
+  type KindName,
+  kindNames,
+  kinds,
+  type Subgraph,
+  targetOf,
+} from './graph.ts';
+import { pathsBetween, topologicalOrder } from './reachability.ts';
+
+/** One edge of a cycle. `from` and `to` are global transaction numbers, not the local numbers used within a strongly connected component. */
+export interface CycleStep {
+  readonly from: number;
+  readonly to: number;
+  readonly kind: KindName;
+}
+
+/** The result of a search: a cycle, `absent` if there is none, or `undecided` if the search would have taken too long. */
+export type Found = readonly CycleStep[] | 'absent' | 'undecided';
+
+/** The maximum number of edges a search traverses while trying to shorten a cycle it has already found. */
+const stepsToShorten = 2e7;
+
+/**
+ * The maximum number of edges a search traverses to find its first cycle. The limit counts edges rather than time so that the verdict depends only on
+ * the history.
+ */
+const stepsToFind = 1e9;
+
+/**
+ * Bit flags that summarize the path followed so far:
+ * - `mayGoOnByRw`: the cycle class allows an rw edge next.
+ * - `hasSecondRw`: the path contains an rw edge other than the edge it started with.
+ * - `hasMark`: the path contains the process-order or real-time edge that a `-process` or `-realtime` cycle requires.
+ */
+const mayGoOnByRw = 1;
+const hasSecondRw = 2;
+const hasMark = 4;
+const states = 8;
+
+const via = 1 << kinds.via;
+const rw = 1 << kinds.rw;
+
+/**
+ * Searches one component of the graph for the shortest cycle of a class. Every such cycle contains an *anchor*, an edge of a specific kind. A
+ * breadth-first search starts from each candidate anchor and visits (node, state) pairs, where the state comes from a small automaton that describes
+ * the class. Each pair is visited at most once, so the cost is not exponential.
+ */
+export class CycleSearch {
+  readonly #subgraph: Subgraph;
+  readonly #budget: Pick<Budget, 'deadlineReached'>;
+  /** For each transaction in the whole graph, 1 if it writes anything. */
+  readonly #isUpdate: Uint8Array;
+  readonly #visits: Int32Array;
+  readonly #parents: Int32Array;
+  /** For each (node, state) pair, the kind of edge by which the search reached it. */
+  readonly #kinds: Uint8Array;
+  /**
+   * Marks the goals of the current breadth-first search, which are the nodes with an edge that would close the cycle. A node is a goal if its entry
+   * equals the current search number, so the array never needs clearing.
+   */
+  readonly #tails: Int32Array;
+  /**
+   * Each node's position in a topological order. The search skips nodes that come after all of its goals, because they cannot lead back to close the
+   * cycle. Null if this pruning is disabled.
+   */
+  #order: Int32Array | null = null;
+  #search = 0;
+  #steps = 0;
+
+  constructor(subgraph: Subgraph, isUpdate: Uint8Array, budget: Pick<Budget, 'deadlineReached'>) {
+    this.#subgraph = subgraph;
+    this.#isUpdate = isUpdate;
+    this.#budget = budget;
+    const count = subgraph.nodes.length;
+    this.#visits = new Int32Array(count * states);
+    this.#parents = new Int32Array(count * states);
+    this.#kinds = new Uint8Array(count * states);
+    this.#tails = new Int32Array(count);
+  }
+
+  find(cycleClass: CycleClass, scope: Scope): Found {
+    const allowed = cycleClass.allowed | scopeEdges[scope] | via;
+    const anchors = this.#anchorsOf(cycleClass, allowed);
+    if (anchors === null) return 'undecided';
+    let best: readonly CycleStep[] | null = null;
+    this.#steps = 0;
+    for (const [head, tails] of anchors) {
+      const longest = best === null ? Number.POSITIVE_INFINITY : best.length - 1;
+      if (longest < 2) break;
+      const cycle = this.#from(head, tails, cycleClass, allowed, scopeMark[scope], longest);
+      if (cycle !== null) best = cycle;
+      if (best !== null && (this.#steps > stepsToShorten || this.#budget.deadlineReached())) break;
+      if (best === null && this.#isTooLong(this.#steps)) return 'undecided';
+    }
+    return best ?? 'absent';
+  }
+
+  /**
+   * Finds the edges from which to start searching: those of the kind that the cycle class requires, and whose target has an allowed path back to
+   * their source. Returns a map from each target to its sources, or null if this takes too long.
+   */
+  #anchorsOf(cycleClass: CycleClass, allowed: number): Map<number, number[]> | null {
+    const { graph } = this.#subgraph;
+    const [tails, heads] = [new IntList(), new IntList()];
+    forEachEdge(graph, (tail, head, kind) => {
+      if (kind !== cycleClass.anchor) return;
+      tails.push(tail);
+      heads.push(head);
+    });
+    const closes = this.#closing(cycleClass, allowed, heads.view(), tails.view());
+    if (closes === null) return null;
+    const anchors = new Map<number, number[]>();
+    closes.forEach((isClosing, anchor) => {
+      if (isClosing === 0) return;
+      addToList(anchors, heads.at(anchor), tails.at(anchor));
+    });
+    return anchors;
+  }
+
+  /** For each anchor, determines whether the class allows a path from its target back to its source. */
+  #closing(
+    { beforeRw, ofUpdates }: CycleClass,
+    allowed: number,
+    heads: Int32Array,
+    tails: Int32Array,
+  ): Uint8Array | null {
+    const { graph } = this.#subgraph;
+    this.#order = null;
+    if ((allowed & rw) !== 0 && !ofUpdates) {
+      const parts = componentsOf(doubled(graph, allowed, beforeRw));
+      const start = (beforeRw & rw) === 0 ? 0 : 1;
+      return Uint8Array.from(heads, (head, anchor) =>
+        parts[2 * head + start] === parts[2 * (tails[anchor] as number) + 1] ? 1 : 0,
+      );
+    }
+    const paths = filtered(
+      graph,
+      (kind, from) => (allowed & (1 << kind)) !== 0 && !(ofUpdates && this.#isReadOnly(from)),
+    );
+    this.#order = topologicalOrder(paths);
+    return pathsBetween(paths, this.#order, heads, tails, (steps) => this.#isTooLong(steps));
+  }
+
+  #isTooLong(steps: number): boolean {
+    return steps > stepsToFind || this.#budget.deadlineReached();
+  }
+
+  #isReadOnly(node: number): boolean {
+    const { nodes, transactions } = this.#subgraph;
+    return node < transactions && this.#isUpdate[nodes[node] as number] === 0;
+  }
+
+  #placeOf(node: number): number {
+    return this.#order === null ? 0 : (this.#order[node] as number);
+  }
+
+  /**
+   * Returns the shortest cycle that starts with an edge from one of `tails` to `head`. Returns null if there is none with at most `longest` edges.
+   */
+  #from(
+    head: number,
+    tails: readonly number[],
+    cycleClass: CycleClass,
+    allowed: number,
+    mark: number,
+    longest: number,
+  ): readonly CycleStep[] | null {
+    const { graph, transactions } = this.#subgraph;
+    const { anchor, beforeRw, ofUpdates, twice } = cycleClass;
+    this.#search++;
+    let highest = 0;
+    for (const tail of tails) {
+      this.#tails[tail] = this.#search;
+      highest = Math.max(highest, this.#placeOf(tail));
+    }
+    const wanted = (twice ? hasSecondRw : 0) | (mark === 0 ? 0 : hasMark) | (anchor === kinds.rw ? mayGoOnByRw : 0);
+    const start = head * states + ((beforeRw & (1 << anchor)) === 0 ? 0 : mayGoOnByRw);
+    this.#visits[start] = this.#search;
+    this.#parents[start] = -1;
+    // The search frontier. `reached` holds transactions, and `passing` holds the auxiliary nodes through which some edges are routed. Auxiliary nodes
+    // are expanded first because they do not add to the path length.
+    let [passing, reached]: [number[], number[]] = head < transactions ? [[], [start]] : [[start], []];
+    for (let length = 1; length <= longest && passing.length + reached.length > 0; length++) {
+      const [laterPassing, laterReached]: [number[], number[]] = [[], []];
+      for (;;) {
+        const isNear = passing.length > 0;
+        const pair = isNear ? passing.pop() : reached.pop();
+        if (pair === undefined) break;
+        const node = Math.floor(pair / states);
+        if (ofUpdates && this.#isReadOnly(node)) continue;
+        for (let at = graph.begins[node] as number; at < (graph.begins[node + 1] as number); at++) {
+          this.#steps++;
+          const edge = graph.edges[at] as number;
+          const kind = edgeKindOf(edge);
+          if ((allowed & (1 << kind)) === 0) continue;
+          const state = after(pair % states, kind, beforeRw, mark);
+          if (state < 0) continue;
+          const target = targetOf(edge);
+          const next = target * states + state;
+          if (this.#visits[next] === this.#search || this.#placeOf(target) > highest) continue;
+          this.#visits[next] = this.#search;
+          this.#parents[next] = pair;
+          this.#kinds[next] = kind;
+          if (this.#tails[target] === this.#search && (state & wanted) === wanted) {
+            // Skip the cycle if its last edge makes it too long. An edge that leaves an auxiliary node adds no length, because it only continues an
+            // edge that was already counted.
+            if (!isNear && length + 1 > longest) continue;
+            const cycle = this.#trace(next, anchor);
+            if (cycle !== null) return cycle;
+            continue;
+          }
+          if (target < transactions) (isNear ? reached : laterReached).push(next);
+          else (isNear ? passing : laterPassing).push(next);
+        }
+      }
+      [passing, reached] = [laterPassing, laterReached];
+    }
+    return null;
+  }
+
+  /**
+   * Reconstructs the cycle that starts with the anchor and ends at the (node, state) pair `last`. Returns null if the cycle visits a transaction
+   * twice.
+   */
+  #trace(last: number, anchor: number): readonly CycleStep[] | null {
+    const { nodes, transactions } = this.#subgraph;
+    const tail = Math.floor(last / states);
+    const path: { readonly node: number; readonly kind: number }[] = [];
+    for (let pair = last; pair >= 0; pair = this.#parents[pair] as number) {
+      path.push({ node: Math.floor(pair / states), kind: this.#kinds[pair] as number });
+    }
+    path.reverse();
+    const steps: CycleStep[] = [];
+    let from = tail;
+    let kind = anchor;
+    path.forEach((place, at) => {
+      // A path through helper nodes counts as a single edge and takes its kind from the path's first edge.
+      if (at > 0 && !isPassing(place.kind)) kind = place.kind;
+      if (place.node >= transactions && at < path.length - 1) return;
+      const [source, target] = [nodes[from] as number, nodes[place.node] as number];
+      steps.push({ from: source, to: target, kind: kindNames[kind] as KindName });
+      from = place.node;
+    });
+    return new Set(steps.map((step) => step.from)).size === steps.length ? steps : null;
+  }
+}
+
+/** Returns the search state after following an edge, or -1 if the cycle class does not allow the edge. */
+function after(state: number, kind: number, beforeRw: number, mark: number): number {
+  if (isPassing(kind)) return state;
+  if (kind === kinds.rw && (state & mayGoOnByRw) === 0) return -1;
+  const kept = state & ~mayGoOnByRw;
+  const next = (beforeRw & (1 << kind)) === 0 ? kept : kept | mayGoOnByRw;
+  if (kind === kinds.rw) return next | hasSecondRw;
+  return (mark & (1 << kind)) === 0 ? next : next | hasMark;
+}
+
+/**
+ * Builds a graph that enforces the cycle class's rule about which edges may precede an rw edge. Each node `n` has two copies. Copy `2n + 1` is
+ * entered by edges that may precede an rw edge, and only this copy has outgoing rw edges. All other edges enter copy `2n`.
+ *
+ * Every cycle in this graph therefore obeys the rule. It may pass through both copies of a node, but then it contains a shorter cycle that also obeys
+ * the rule.
+ */
+function doubled(graph: Graph, allowed: number, beforeRw: number): Graph {
+  const twice = new GraphBuilder(2 * (graph.begins.length - 1), 2 * graph.edges.length);
+  forEachEdge(graph, (from, to, kind) => {
+    if ((allowed & (1 << kind)) === 0) return;
+    for (const mayGoOn of [0, 1]) {
+      if (kind === kinds.rw && mayGoOn === 0) continue;
+      const next = isPassing(kind) ? mayGoOn : (beforeRw & (1 << kind)) === 0 ? 0 : 1;
+      twice.add(2 * from + mayGoOn, 2 * to + next, kind);
+    }
+  });
+  return twice.build();
+}

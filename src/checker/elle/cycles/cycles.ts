@@ -1,0 +1,212 @@
+import { unlimited } from '../../budget.ts';
+import { type Anomaly, enumeration } from '../../verdict.ts';
+import { type Analysis, nameOf, operationsOf, reasonOfTime, transactionNumberOf } from '../analysis.ts';
+import { withImplied } from '../anomalies.ts';
+import { tryOrders, type UnreadOrder } from '../registers/unread-order.ts';
+import { none } from '../registers/versions.ts';
+import type { ResolvedOptions } from '../request.ts';
+import type { Transactions } from '../transactions.ts';
+import { componentsOf, nodesOfComponents } from './components.ts';
+import { type CycleClass, cycleClasses, type Scope, scoped } from './cycle-classes.ts';
+import { CycleSearch, type CycleStep } from './cycle-search.ts';
+import { cutterOf, GraphBuilder, type Subgraph } from './graph.ts';
+import { addProcessOrder, addRealtimeOrder } from './time-order.ts';
+
+export interface Cycle {
+  readonly kind: string;
+  readonly steps: readonly CycleStep[];
+  /** The number of transactions in the strongly connected component that contains the cycle. */
+  readonly component: number;
+}
+
+export interface Cycles {
+  readonly found: readonly Cycle[];
+  /** Kinds of cycles that could not be ruled out, because the search would have taken too long. */
+  readonly undecided: ReadonlySet<string>;
+  /** The number of edges derived from reads and writes, as opposed to time order. */
+  readonly dependencies: number;
+  /** The number of strongly connected components with more than one transaction, and the number of transactions in the largest one. */
+  readonly components: number;
+  readonly largest: number;
+}
+
+type CycleRequest = Pick<ResolvedOptions, 'scopes' | 'forbidden' | 'sought'> & Partial<Pick<ResolvedOptions, 'budget'>>;
+
+/** Returns the result for a history that is known to be acyclic because a valid transaction order has been found. */
+export function noCycles(dependencies: number): Cycles {
+  return { found: [], undecided: new Set(), dependencies, components: 0, largest: 0 };
+}
+
+/**
+ * Finds a shortest cycle of each kind in each strongly connected component of the dependency graph. A kind is skipped if a more severe cycle in the
+ * component already implies it.
+ *
+ * G0, G1c, G-single, G-nonadjacent and G2-item are always searched for. Their special cases, such as long-fork, are searched for only if the request
+ * covers the special case but not the general one.
+ */
+export function findCycles(analysis: Analysis, request: CycleRequest): Cycles {
+  const { transactions } = analysis;
+  const { scopes, forbidden } = request;
+  const builder = new GraphBuilder(transactions.count, 2 * transactions.owners.length + 3 * transactions.count);
+  analysis.addDependencies(builder);
+  const dependencies = builder.edgeCount;
+  if (scopes.includes('process')) addProcessOrder(transactions, builder);
+  if (scopes.includes('realtime')) addRealtimeOrder(transactions, builder);
+  const graph = builder.build();
+  const components = componentsOf(graph);
+  const cut = cutterOf(graph, components, transactions.count, areAlone(forbidden));
+  const search = new ComponentSearch(analysis, request);
+  const nodesOfEach = nodesOfComponents(components, transactions.count);
+  let largest = 0;
+  for (const nodes of nodesOfEach) {
+    const subgraph = cut(nodes);
+    largest = Math.max(largest, subgraph.transactions);
+    search.take(subgraph);
+  }
+  const { found, undecided } = search;
+  return { found, undecided, dependencies, components: nodesOfEach.length, largest };
+}
+
+class ComponentSearch {
+  readonly found: Cycle[] = [];
+  readonly undecided = new Set<string>();
+  readonly #analysis: Analysis;
+  readonly #request: CycleRequest;
+  readonly #isUpdate: Uint8Array;
+
+  constructor(analysis: Analysis, request: CycleRequest) {
+    this.#analysis = analysis;
+    this.#request = request;
+    this.#isUpdate = updatesOf(analysis.transactions);
+  }
+
+  take(subgraph: Subgraph): void {
+    const { sought } = this.#request;
+    const cycles = this.#cyclesOf(subgraph, null);
+    this.found.push(...cycles);
+    // Writes that no read observed have an unknown order. Try their possible orders only if no relevant cycle has been found yet and the requested
+    // models depend on that order.
+    if (cycles.some(({ kind }) => sought.has(kind)) || !orderMatters(sought)) return;
+    const writers = this.#analysis.unreadWriters(subgraph);
+    if (writers.length === 0) return;
+    // A transaction that read a key's latest version normally has its write ordered first among the unobserved writes. Drop that constraint if lost
+    // updates are permitted, because another write may then fall between its read and its write.
+    const unread = sought.has('G-cursor') ? writers : writers.map((each) => ({ ...each, updater: none }));
+    const isWrong = ({ kind }: Cycle): boolean => sought.has(kind);
+    const { outcome, first } = tryOrders(subgraph, unread, (ordered, order) =>
+      this.#cyclesOf(ordered, order).filter(isWrong),
+    );
+    if (outcome === 'impossible') this.found.push(...first);
+    if (outcome === 'undecided') for (const { kind } of first) this.undecided.add(kind);
+  }
+
+  /** Finds the cycles in a component. `order` is the assumed order of unobserved writes, or null if none is assumed. */
+  #cyclesOf(subgraph: Subgraph, order: UnreadOrder | null): Cycle[] {
+    const { scopes, sought, budget = unlimited } = this.#request;
+    const folded = new CycleSearch(subgraph, this.#isUpdate, budget);
+    let unfolded: CycleSearch | null = null;
+    let known = new Set<string>();
+    const found: Cycle[] = [];
+    for (const scope of scopes) {
+      for (const cycleClass of cycleClasses) {
+        const kind = scoped(cycleClass.name, scope);
+        if (known.has(kind) || !isWanted(cycleClass, scope, sought)) continue;
+        let search = folded;
+        if (cycleClass.isUnfolded) {
+          if (this.#analysis.unfold === null) continue;
+          unfolded ??= new CycleSearch(this.#analysis.unfold(subgraph, order), this.#isUpdate, budget);
+          search = unfolded;
+        }
+        const cycle = search.find(cycleClass, scope);
+        if (cycle === 'undecided') this.undecided.add(kind);
+        if (cycle === 'undecided' || cycle === 'absent') continue;
+        found.push({ kind, steps: cycle, component: subgraph.transactions });
+        known = withImplied([...known, kind]);
+      }
+    }
+    return found;
+  }
+}
+
+function isWanted({ name, within }: CycleClass, scope: Scope, sought: ReadonlySet<string>): boolean {
+  return within === null || (sought.has(scoped(name, scope)) && !sought.has(scoped(within, scope)));
+}
+
+/**
+ * Whether the possible orders of writes that no read observed must be tried. This is necessary only for the anomalies listed here. For all others,
+ * any order consistent with the dependencies gives the same verdict.
+ */
+function orderMatters(sought: ReadonlySet<string>): boolean {
+  return ['G-cursor', 'G-monotonic', 'G-single', 'write-conflict'].some((kind) => sought.has(kind));
+}
+
+/** Returns a flag for each transaction: 1 if it writes anything. */
+function updatesOf({ count, owners, writes }: Transactions): Uint8Array {
+  const isUpdate = new Uint8Array(count);
+  for (let micro = 0; micro < owners.length; micro++) {
+    if (writes[micro] === 1) isUpdate[owners[micro] as number] = 1;
+  }
+  return isUpdate;
+}
+
+/**
+ * Whether the request forbids cycles with rw edges but allows the more severe cycles without them. No consistency model does this, but a user can
+ * request individual anomalies.
+ */
+function areAlone(forbidden: ReadonlySet<string>): boolean {
+  return forbidden.has('G-single') && !forbidden.has('G1c');
+}
+
+/** The maximum number of edges explained in a cycle's summary sentence. The `details` field lists all edges. */
+const mostTold = 6;
+
+/** Describes a cycle with the observations that prove each of its edges. */
+export function describeCycle(analysis: Analysis, { steps, component }: Cycle): Omit<Anomaly, 'kind'> {
+  const { transactions } = analysis;
+  const members = steps.map(({ from }) => from);
+  const reasons = steps.map((step) => reasonOf(analysis, step));
+  const names = members.slice(0, mostTold).map((member) => nameOf(transactions, member));
+  const left = members.length - names.length;
+  const who = enumeration(left > 0 ? [...names, `${left} more`] : names);
+  const why = reasons.slice(0, mostTold).join('; ');
+  return {
+    sentence: `${who} form a cycle: ${why}${left > 0 ? '; and so on' : ''}.`,
+    operations: operationsOf(transactions, members),
+    details: {
+      transactions: members.map((member) => ({
+        transaction: transactionNumberOf(transactions, member),
+        invocation: indexAt(transactions.indices, transactions.invocations[member]),
+        completion: indexAt(transactions.indices, transactions.completions[member]),
+      })),
+      edges: steps.map(({ from, to, kind }, at) => ({
+        from: transactionNumberOf(transactions, from),
+        to: transactionNumberOf(transactions, to),
+        kind,
+        reason: reasons[at],
+      })),
+      componentSize: component,
+    },
+  };
+}
+
+/**
+ * Whether a cycle merely repeats a plain dependency cycle: it has process-order or real-time edges, but each of them runs parallel to an rw edge.
+ * Such a cycle is reported only if it rules out additional models.
+ */
+export function isRetold(analysis: Analysis, { steps }: Cycle): boolean {
+  const ofTime = steps.filter(({ kind }) => kind === 'process' || kind === 'realtime');
+  return ofTime.length > 0 && ofTime.every(({ from, to }) => analysis.reason(from, to, 'rw') !== null);
+}
+
+function reasonOf(analysis: Analysis, { from, to, kind }: CycleStep): string {
+  if (kind === 'process' || kind === 'realtime') return reasonOfTime(analysis.transactions, from, to, kind);
+  const name = (transaction: number): string => nameOf(analysis.transactions, transaction);
+  const reason = analysis.reason(from, to, kind);
+  if (reason !== null) return reason;
+  // An edge that no observation explains comes from an assumed write order. Every other order was also tried, and each one produces a cycle.
+  return `${name(to)} wrote a key after ${name(from)}; no read shows their order, but every order makes a cycle`;
+}
+
+function indexAt(indices: Int32Array, place: number | undefined): number | null {
+  return place === undefined || place === none ? null : (indices[place] as number);
+}

@@ -1,0 +1,257 @@
+import { IntList } from '../../int-list.ts';
+import { none } from '../registers/versions.ts';
+
+/**
+ * The kinds of edges from one transaction to a later one:
+ * - `ww`: the later transaction overwrote a version written by the earlier one.
+ * - `wr`: the later transaction read a version written by the earlier one.
+ * - `rw`: the later transaction overwrote a version read by the earlier one.
+ * - `process`: the same process completed the earlier transaction before starting the later one.
+ * - `realtime`: the earlier transaction completed before the later one began.
+ *
+ * To keep the graph small, edges may be routed through *helper nodes*, which are not transactions. For example, linking m transactions to n others
+ * through one helper node takes m + n edges instead of m * n. The edge into the first helper node has the real kind, the following edges have kind
+ * `via`, and the whole path counts as one edge. `back` and `onward` are like `via`, but only some searches may follow them (see `unfolded.ts`).
+ */
+export const kinds = { ww: 0, wr: 1, rw: 2, process: 3, realtime: 4, via: 5, back: 6, onward: 7 } as const;
+
+export type KindName = Exclude<keyof typeof kinds, 'via' | 'back' | 'onward'>;
+
+export const kindNames: readonly KindName[] = ['ww', 'wr', 'rw', 'process', 'realtime'];
+
+/** A directed graph. The outgoing edges of node `n` occupy the range [`begins[n]`, `begins[n + 1]`) of `edges`. */
+export interface Graph {
+  readonly begins: Int32Array;
+  /** The target and kind of each edge, packed by `edgeOf`. */
+  readonly edges: Int32Array;
+}
+
+export function edgeOf(target: number, kind: number): number {
+  return target * 8 + kind;
+}
+
+export function targetOf(edge: number): number {
+  return edge >> 3;
+}
+
+export function edgeKindOf(edge: number): number {
+  return edge & 7;
+}
+
+/** Builds a graph edge by edge. Nodes 0 to `transactions - 1` are the transactions, and any auxiliary nodes are numbered after them. */
+export class GraphBuilder {
+  readonly #sources: IntList;
+  readonly #edges: IntList;
+  #nodes: number;
+
+  /** `capacity` is the estimated number of edges. */
+  constructor(transactions: number, capacity: number) {
+    this.#nodes = transactions;
+    [this.#sources, this.#edges] = [new IntList(capacity), new IntList(capacity)];
+  }
+
+  /** Adds a helper node and returns its number. */
+  addNode(): number {
+    return this.#nodes++;
+  }
+
+  add(source: number, target: number, kind: number): void {
+    this.#sources.push(source);
+    this.#edges.push(edgeOf(target, kind));
+  }
+
+  get edgeCount(): number {
+    return this.#edges.length;
+  }
+
+  /**
+   * Adds an rw edge from each reader to every writer other than itself. Direct edges would be quadratic in number, so they are routed through helper
+   * nodes. For each position i in `writers`, one helper node reaches all writers up to i, and another reaches all writers from i on. A reader that is
+   * itself the writer at position i needs only two edges: to "up to i - 1" and to "from i + 1 on".
+   */
+  addAntiDependencies(readers: readonly number[], writers: readonly number[]): void {
+    if (readers.length < 2 || writers.length < 2) {
+      for (const reader of readers) {
+        for (const writer of writers) if (reader !== writer) this.add(reader, writer, kinds.rw);
+      }
+      return;
+    }
+    const upTo = this.#chain(writers);
+    const onFrom = this.#chain(writers.toReversed()).reverse();
+    const placeOf = new Map(writers.map((writer, place) => [writer, place]));
+    for (const reader of readers) {
+      const place = placeOf.get(reader) ?? writers.length;
+      const [before, after] = [upTo[place - 1], onFrom[place + 1]];
+      if (before !== undefined) this.add(reader, before, kinds.rw);
+      if (after !== undefined) this.add(reader, after, kinds.rw);
+    }
+  }
+
+  /** Adds a chain of helper nodes, one for each transaction. Each helper node leads to its transaction and to all transactions before it. */
+  #chain(transactions: readonly number[]): number[] {
+    const nodes: number[] = [];
+    for (const transaction of transactions) {
+      const node = this.addNode();
+      const previous = nodes.at(-1);
+      if (previous !== undefined) this.add(node, previous, kinds.via);
+      this.add(node, transaction, kinds.via);
+      nodes.push(node);
+    }
+    return nodes;
+  }
+
+  build(): Graph {
+    return graphOf(this.#nodes, this.#sources.view(), this.#edges.view());
+  }
+}
+
+/** Whether edges of this kind begin at helper nodes. */
+export function isPassing(kind: number): boolean {
+  return kind >= kinds.via;
+}
+
+/** Calls `visit` for each edge, in order of source node. */
+export function forEachEdge({ begins, edges }: Graph, visit: (from: number, to: number, kind: number) => void): void {
+  for (let from = 0; from + 1 < begins.length; from++) {
+    for (let at = begins[from] as number; at < (begins[from + 1] as number); at++) {
+      visit(from, targetOf(edges[at] as number), edgeKindOf(edges[at] as number));
+    }
+  }
+}
+
+/** The graph with all edges reversed. */
+export function reversed(graph: Graph): Graph {
+  const turned = new GraphBuilder(graph.begins.length - 1, graph.edges.length);
+  forEachEdge(graph, (from, to, kind) => turned.add(to, from, kind));
+  return turned.build();
+}
+
+/** Builds a graph from a list of sources and a list of packed edges. Edges with the same source keep their order. */
+export function graphOf(nodes: number, sources: Int32Array, edges: Int32Array): Graph {
+  const begins = new Int32Array(nodes + 1);
+  for (const source of sources) begins[source + 1] = (begins[source + 1] as number) + 1;
+  for (let node = 0; node < nodes; node++) begins[node + 1] = (begins[node + 1] as number) + (begins[node] as number);
+  const next = begins.slice();
+  const sorted = new Int32Array(edges.length);
+  for (let at = 0; at < edges.length; at++) {
+    const source = sources[at] as number;
+    const place = next[source] as number;
+    sorted[place] = edges[at] as number;
+    next[source] = place + 1;
+  }
+  return { begins, edges: sorted };
+}
+
+/** A strongly connected component as a standalone graph. Its nodes are renumbered, with transactions first. */
+export interface Subgraph {
+  readonly graph: Graph;
+  readonly transactions: number;
+  /** Maps each node in the component to its number in the whole graph. */
+  readonly nodes: Int32Array;
+}
+
+const data = (1 << kinds.ww) | (1 << kinds.wr);
+
+/**
+ * Returns a function that extracts a strongly connected component from a graph, given the component's nodes. Duplicate edges are dropped.
+ *
+ * An rw edge that runs parallel to a ww or wr edge is dropped too, unless `keepsAll` is set. Any cycle through it also exists through the ww or wr
+ * edge, where it is a more severe anomaly.
+ */
+export function cutterOf(
+  { begins, edges }: Graph,
+  components: Int32Array,
+  count: number,
+  keepsAll: boolean,
+): (nodes: Int32Array) => Subgraph {
+  const localOf = new Int32Array(components.length);
+  return (nodes) => {
+    nodes.forEach((node, local) => {
+      localOf[node] = local;
+    });
+    const component = components[nodes[0] as number];
+    const masks = new Int32Array(nodes.length);
+    const kept = new GraphBuilder(nodes.length, 2 * nodes.length);
+    nodes.forEach((node, local) => {
+      const targets: number[] = [];
+      for (let at = begins[node] as number; at < (begins[node + 1] as number); at++) {
+        const edge = edges[at] as number;
+        if (components[targetOf(edge)] !== component) continue;
+        const target = localOf[targetOf(edge)] as number;
+        if (masks[target] === 0) targets.push(target);
+        masks[target] = (masks[target] as number) | (1 << edgeKindOf(edge));
+      }
+      for (const target of targets) {
+        const mask = masks[target] as number;
+        masks[target] = 0;
+        const wanted = keepsAll || (mask & data) === 0 ? mask : mask & ~(1 << kinds.rw);
+        for (let kind: number = kinds.ww; kind <= kinds.via; kind++) {
+          if ((wanted & (1 << kind)) !== 0) kept.add(local, target, kind);
+        }
+      }
+    });
+    const transactions = nodes.findIndex((node) => node >= count);
+    return {
+      graph: kept.build(),
+      transactions: transactions < 0 ? nodes.length : transactions,
+      nodes,
+    };
+  };
+}
+
+export interface Edge {
+  readonly from: number;
+  readonly to: number;
+  readonly kind: number;
+}
+
+/** Returns the graph with additional edges. */
+export function withEdges({ begins, edges }: Graph, more: readonly Edge[]): Graph {
+  const sources = new Int32Array(edges.length + more.length);
+  for (let node = 0; node + 1 < begins.length; node++) {
+    sources.fill(node, begins[node] as number, begins[node + 1] as number);
+  }
+  const all = new Int32Array(sources.length);
+  all.set(edges);
+  more.forEach(({ from, to, kind }, at) => {
+    sources[edges.length + at] = from;
+    all[edges.length + at] = edgeOf(to, kind);
+  });
+  return graphOf(begins.length - 1, sources, all);
+}
+
+/** Returns the graph without the edges that `isWanted` rejects. */
+export function filtered(graph: Graph, isWanted: (kind: number, from: number) => boolean): Graph {
+  const kept = new GraphBuilder(graph.begins.length - 1, graph.edges.length);
+  forEachEdge(graph, (from, to, kind) => {
+    if (isWanted(kind, from)) kept.add(from, to, kind);
+  });
+  return kept.build();
+}
+
+/** Returns a path with the fewest edges from one node to another; null if there is none. */
+export function shortestPath({ begins, edges }: Graph, from: number, to: number): Edge[] | null {
+  /** For each node, the index of the edge by which the search reached it. */
+  const reachedBy = new Int32Array(begins.length - 1).fill(none);
+  const sources = new Int32Array(begins.length - 1).fill(none);
+  const queue = [from];
+  for (let next = 0; next < queue.length && reachedBy[to] === none; next++) {
+    const node = queue[next] as number;
+    for (let at = begins[node] as number; at < (begins[node + 1] as number); at++) {
+      const target = targetOf(edges[at] as number);
+      if (reachedBy[target] !== none) continue;
+      reachedBy[target] = at;
+      sources[target] = node;
+      queue.push(target);
+    }
+  }
+  if (reachedBy[to] === none) return null;
+  const path: Edge[] = [];
+  let node = to;
+  do {
+    const source = sources[node] as number;
+    path.push({ from: source, to: node, kind: edgeKindOf(edges[reachedBy[node] as number] as number) });
+    node = source;
+  } while (node !== from);
+  return path.reverse();
+}

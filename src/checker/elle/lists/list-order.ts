@@ -1,0 +1,116 @@
+import { addToSet } from '../../../base/multimap.ts';
+import { writerOf } from '../analysis.ts';
+import { none, type Versions } from '../registers/versions.ts';
+import type { Transactions } from '../transactions.ts';
+import type { Lists } from './lists.ts';
+
+/** Each key's version order, to the extent that reads reveal it. */
+export interface ListOrder {
+  readonly transactions: Transactions;
+  readonly lists: Lists;
+  /**
+   * For each key, the ID of the longest list that was read from it, or `none`. That list defines the key's append order. A stored list is called a
+   * chain (see `Lists`).
+   */
+  readonly longestChains: Int32Array;
+  /** For each chain, the length of the prefix it shares with its key's longest chain. */
+  readonly shared: Int32Array;
+  /** For each version, its position in its key's longest chain, or `none`. */
+  readonly places: Int32Array;
+  /** For each key, the index in `successors` at which its entries start. */
+  readonly offsets: Int32Array;
+  /**
+   * For a read of `key` that returned `n` elements, entry `offsets[key] + n` is the transaction that appended the next element, which is the first
+   * one the read missed. It is `none` if no later element was ever read. Appends by failed transactions are skipped.
+   */
+  readonly successors: Int32Array;
+  /** For each key, the transactions with appends that no read observed. These appends are ordered after all others. */
+  readonly unread: ReadonlyMap<number, ReadonlySet<number>>;
+}
+
+export function orderOf(transactions: Transactions, lists: Lists): ListOrder {
+  const { versions } = transactions;
+  const longestChains = new Int32Array(versions.keyCount);
+  const shared = new Int32Array(lists.chainCount);
+  const places = new Int32Array(versions.count).fill(none);
+  const offsets = new Int32Array(versions.keyCount);
+  let size = 0;
+  for (let key = 0; key < versions.keyCount; key++) {
+    const longest = lists.longestChainOf(key);
+    longestChains[key] = longest;
+    offsets[key] = size;
+    size += (longest === none ? 0 : lists.versionsOf(longest).length) + 1;
+    if (longest === none) continue;
+    for (const chain of lists.chainsOf(key)) shared[chain] = lists.common(chain, longest);
+    const order = lists.versionsOf(longest);
+    for (let at = order.length - 1; at >= 0; at--) places[order[at] as number] = at;
+  }
+  const unread = unreadOf(transactions, lists);
+  const successors = successorsOf(transactions, lists, longestChains, places, offsets, size);
+  return { transactions, lists, longestChains, shared, places, offsets, successors, unread };
+}
+
+function successorsOf(
+  transactions: Transactions,
+  lists: Lists,
+  longestChains: Int32Array,
+  places: Int32Array,
+  offsets: Int32Array,
+  size: number,
+): Int32Array {
+  const successors = new Int32Array(size).fill(none);
+  longestChains.forEach((longest, key) => {
+    if (longest === none) return;
+    const order = lists.versionsOf(longest);
+    let next = none;
+    for (let at = order.length - 1; at >= 0; at--) {
+      const version = order[at] as number;
+      // If the list contains an element twice, only the first occurrence has a writer.
+      const writer = places[version] === at ? writerOf(transactions, version) : none;
+      if (writer !== none) next = writer;
+      successors[(offsets[key] as number) + at] = next;
+    }
+  });
+  return successors;
+}
+
+function unreadOf(transactions: Transactions, lists: Lists): Map<number, Set<number>> {
+  const { versions } = transactions;
+  const unread = new Map<number, Set<number>>();
+  for (let version = 0; version < versions.count; version++) {
+    const writer = writerOf(transactions, version);
+    if (writer === none || lists.isSeen(version)) continue;
+    const key = versions.keys.at(version);
+    addToSet(unread, key, writer);
+  }
+  return unread;
+}
+
+/**
+ * Whether a read returned a prefix of the longest list read from its key. If not, the two reads contradict each other, and this one cannot be placed
+ * in the key's append order.
+ */
+export function isOnTrunk(lists: Lists, shared: Int32Array, read: number): boolean {
+  const chain = lists.chain(read);
+  return chain === none || lists.length(read) <= (shared[chain] as number);
+}
+
+/**
+ * Returns the last version in a read that was written by a transaction other than `reader`, or `none` if there is no such version. Versions from
+ * failed or unknown writers are skipped.
+ */
+export function lastOfOthers({ transactions, lists }: ListOrder, read: number, reader: number): number {
+  const chain = lists.chain(read);
+  if (chain === none) return none;
+  const order = lists.versionsOf(chain);
+  for (let at = lists.length(read) - 1; at >= 0; at--) {
+    const writer = writerOf(transactions, order[at] as number);
+    if (writer !== none && writer !== reader) return order[at] as number;
+  }
+  return none;
+}
+
+/** Whether several transactions may have written the same value to a key. Reads of such a key prove nothing. */
+export function isAmbiguous(versions: Versions, key: number): boolean {
+  return versions.ambiguous.size > 0 && versions.ambiguous.has(key);
+}

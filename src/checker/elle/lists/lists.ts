@@ -1,0 +1,160 @@
+import { IntList } from '../../int-list.ts';
+import { none, toValue, type Value, type Versions } from '../registers/versions.ts';
+import { BadValue } from '../transactions.ts';
+
+/** A stored list that represents one read of a key, and also all reads of that key that returned a prefix of it. */
+interface Chain {
+  readonly elements: Value[];
+  readonly versions: number[];
+  /** The position of the first duplicate element, or `none`. */
+  duplicateAt: number;
+}
+
+/**
+ * The maximum number of a key's stored lists that a new read is compared against. A key has several only if its reads contradict each other, which is
+ * already an anomaly. Without the limit, such a history would take quadratic time.
+ */
+const mostCompared = 8;
+
+/**
+ * Stores the lists that reads returned, without repeating common prefixes. In a correct history, all reads of a key are prefixes of the longest one.
+ * So only that list is stored, as a *chain*, and each read is a reference to the chain plus a length. For example, the reads [1], [1 2] and [1 2 3]
+ * share the chain [1 2 3].
+ *
+ * A read that fits no existing chain, such as [1 3], starts a new one. A key's longest chain (the first, in case of a tie) is taken as its append
+ * order.
+ */
+export class Lists {
+  readonly #versions: Versions;
+  readonly #chains: Chain[] = [];
+  /** For each key, the numbers of its chains. */
+  readonly #chainsOf: number[][] = [];
+  /** For each key, the number of its longest chain. */
+  readonly #longestChains: number[] = [];
+  /** For each read, the number of its chain, or `none`. */
+  readonly #chainOf = new IntList();
+  readonly #lengths = new IntList();
+  /** For each version, 1 if any read observed it. */
+  readonly #seen = new IntList();
+
+  constructor(versions: Versions) {
+    this.#versions = versions;
+  }
+
+  /** Adds a read and returns its number. Throws a BadValue if the result is neither a list nor null. */
+  take(key: number, read: unknown): number {
+    const list = read ?? [];
+    if (!Array.isArray(list)) throw new BadValue('a read has a list, or null');
+    const number = this.#lengths.length;
+    this.#lengths.push(list.length);
+    this.#chainOf.push(list.length === 0 ? none : this.#place(key, list));
+    return number;
+  }
+
+  length(read: number): number {
+    return this.#lengths.at(read);
+  }
+
+  /** Returns a read's chain, or `none` if the read returned an empty list. */
+  chain(read: number): number {
+    return this.#chainOf.at(read);
+  }
+
+  /** The versions in a chain, in order. */
+  versionsOf(chain: number): readonly number[] {
+    return (this.#chains[chain] as Chain).versions;
+  }
+
+  elements(read: number): readonly Value[] {
+    const chain = this.#chains[this.chain(read)];
+    return chain === undefined ? [] : chain.elements.slice(0, this.length(read));
+  }
+
+  /** The last version in a read, or `none`. */
+  last(read: number): number {
+    const chain = this.#chains[this.chain(read)];
+    return chain === undefined ? none : (chain.versions[this.length(read) - 1] as number);
+  }
+
+  /** The position of the first duplicate element in a read, or `none`. */
+  duplicateAt(read: number): number {
+    const at = this.#chains[this.chain(read)]?.duplicateAt ?? none;
+    return at < this.length(read) ? at : none;
+  }
+
+  get chainCount(): number {
+    return this.#chains.length;
+  }
+
+  /** Whether any read observed the version. */
+  isSeen(version: number): boolean {
+    return version < this.#seen.length && this.#seen.at(version) === 1;
+  }
+
+  chainsOf(key: number): readonly number[] {
+    return this.#chainsOf[key] ?? [];
+  }
+
+  /** A key's longest chain, or `none`. */
+  longestChainOf(key: number): number {
+    return this.#longestChains[key] ?? none;
+  }
+
+  /** The length of the common prefix of two chains. */
+  common(a: number, b: number): number {
+    const [first, second] = [this.versionsOf(a), this.versionsOf(b)];
+    const most = Math.min(first.length, second.length);
+    for (let at = 0; at < most; at++) if (first[at] !== second[at]) return at;
+    return most;
+  }
+
+  #place(key: number, list: readonly unknown[]): number {
+    this.#chainsOf[key] ??= [];
+    const chains = this.#chainsOf[key] as number[];
+    for (let at = 0; at < chains.length && at < mostCompared; at++) {
+      const number = chains[at] as number;
+      const chain = this.#chains[number] as Chain;
+      if (!agree(chain.elements, list)) continue;
+      if (list.length > chain.elements.length) this.#extend(key, number, list);
+      return number;
+    }
+    const chain: Chain = { elements: [], versions: [], duplicateAt: none };
+    const number = this.#chains.push(chain) - 1;
+    chains.push(number);
+    this.#extend(key, number, list);
+    return number;
+  }
+
+  #extend(key: number, number: number, list: readonly unknown[]): void {
+    const chain = this.#chains[number] as Chain;
+    const { elements, versions } = chain;
+    for (let at = elements.length; at < list.length; at++) {
+      const element = toValue(list[at]);
+      const version = this.#versions.idOf(key, element);
+      if (chain.duplicateAt === none && this.#holds(key, chain, version)) chain.duplicateAt = at;
+      while (this.#seen.length <= version) this.#seen.push(0);
+      this.#seen.set(version, 1);
+      elements.push(element);
+      versions.push(version);
+    }
+    const longest = this.longestChainOf(key);
+    if (longest === none || versions.length > this.versionsOf(longest).length) this.#longestChains[key] = number;
+  }
+
+  /**
+   * Whether a chain contains a version. The linear search is skipped if the key has only one chain, because any version that was read must then be in
+   * it.
+   */
+  #holds(key: number, chain: Chain, version: number): boolean {
+    return this.isSeen(version) && (this.chainsOf(key).length < 2 || chain.versions.includes(version));
+  }
+}
+
+/** Whether one list is a prefix of the other. */
+function agree(elements: readonly Value[], list: readonly unknown[]): boolean {
+  const most = Math.min(elements.length, list.length);
+  for (let at = 0; at < most; at++) {
+    if (elements[at] !== list[at] && elements[at] !== toValue(list[at])) return false;
+  }
+  return true;
+}

@@ -1,0 +1,192 @@
+import { IntList } from '../../int-list.ts';
+import { type Edge, edgeKindOf, edgeOf, type Graph, targetOf, withEdges } from '../cycles/graph.ts';
+import { none } from './versions.ts';
+
+/**
+ * A set of guesses made by the order search. A guess is an edge that the search added although the opposite ordering was also possible. Each is
+ * identified by its index among the added edges, and the list is ascending.
+ */
+export type Choices = readonly number[];
+
+const noChoices: Choices = [];
+
+/**
+ * Maintains a topological order of a graph as edges are added and removed (Marchetti-Spaccamela, Nanni and Rohnert 1996). An added edge is either a
+ * guess by the search or forced by other edges. For each one, this class records the guesses it depends on, so that the search knows which guess to
+ * undo after a contradiction.
+ */
+export class EventOrder {
+  readonly #graph: Graph;
+  readonly #nodes: Int32Array;
+  readonly #places: Int32Array;
+  /**
+   * Each node's added edges, as a linked list. `#last` holds the most recently added edge from each node, and `#previous` links each edge to the
+   * previous one from the same node.
+   */
+  readonly #last: Int32Array;
+  readonly #previous = new IntList();
+  readonly #sources = new IntList();
+  readonly #edges = new IntList();
+  readonly #choices: Choices[] = [];
+  /** For each node: the number of the last search that visited it, its parent in that search, and the added edge from the parent, if any. */
+  readonly #visits: Int32Array;
+  readonly #parents: Int32Array;
+  readonly #parentEdges: Int32Array;
+  readonly #stack = new IntList();
+  #search = 0;
+  #steps = 0;
+  #firstMoved = Number.POSITIVE_INFINITY;
+
+  /** `order` is a topological order of all nodes. It is modified in place. */
+  constructor(graph: Graph, order: Int32Array) {
+    this.#graph = graph;
+    this.#nodes = order;
+    this.#places = new Int32Array(order.length);
+    order.forEach((node, place) => {
+      this.#places[node] = place;
+    });
+    this.#last = new Int32Array(order.length).fill(none);
+    this.#visits = new Int32Array(order.length);
+    this.#parents = new Int32Array(order.length);
+    this.#parentEdges = new Int32Array(order.length);
+  }
+
+  /** All nodes in their current order. Valid until the next edge is added. */
+  get nodes(): Int32Array {
+    return this.#nodes;
+  }
+
+  /** Returns the first position in the order that has changed since the last call, or Infinity if nothing has changed. */
+  takeFirstMoved(): number {
+    const first = this.#firstMoved;
+    this.#firstMoved = Number.POSITIVE_INFINITY;
+    return first;
+  }
+
+  isBefore(first: number, second: number): boolean {
+    return this.distance(first, second) > 0;
+  }
+
+  /** Returns the number of positions from `first` to `second` in the order. */
+  distance(first: number, second: number): number {
+    return (this.#places[second] as number) - (this.#places[first] as number);
+  }
+
+  /** Number of added edges. */
+  get added(): number {
+    return this.#edges.length;
+  }
+
+  /** The work done so far, measured in edges traversed and nodes moved. */
+  get steps(): number {
+    return this.#steps;
+  }
+
+  /**
+   * Returns null if the edge `from` -> `to` can be added without creating a cycle. Otherwise returns the guesses on which the existing path from `to`
+   * to `from` depends. An empty list means that the edge is impossible whatever is guessed.
+   */
+  whyNot(from: number, to: number): Choices | null {
+    if (!this.#isReachable(to, from)) return null;
+    const choices = new Set<number>();
+    for (let node = from; node !== to; node = this.#parents[node] as number) {
+      const edge = this.#parentEdges[node] as number;
+      if (edge !== none) for (const choice of this.#choices[edge] as Choices) choices.add(choice);
+    }
+    return choices.size === 0 ? noChoices : [...choices].sort((a, b) => a - b);
+  }
+
+  /**
+   * Adds an edge, which must not create a cycle (check with `whyNot`). `follows` lists the earlier guesses that force this edge, or is null if the
+   * edge is itself a guess.
+   */
+  add(from: number, to: number, kind: number, follows: Choices | null): void {
+    if (!this.isBefore(from, to)) {
+      this.#isReachable(to, from);
+      this.#moveVisited(this.#places[to] as number, this.#places[from] as number);
+    }
+    const edge = this.#edges.length;
+    this.#edges.push(edgeOf(to, kind));
+    this.#sources.push(from);
+    this.#previous.push(this.#last[from] as number);
+    this.#choices[edge] = follows ?? [edge];
+    this.#last[from] = edge;
+  }
+
+  /** Removes all but the first `kept` added edges. The node order remains valid. */
+  takeBack(kept: number): void {
+    while (this.#edges.length > kept) {
+      const edge = this.#edges.length - 1;
+      this.#last[this.#sources.at(edge)] = this.#previous.at(edge);
+      for (const column of [this.#edges, this.#sources, this.#previous]) column.pop();
+    }
+  }
+
+  /**
+   * Returns the original graph plus those added edges that are certain, meaning that they depend on no guess. Only the first `added` edges are
+   * considered.
+   */
+  graphWith(added: number): Graph {
+    const edges: Edge[] = [];
+    for (let edge = 0; edge < added; edge++) {
+      if ((this.#choices[edge] as Choices).length > 0) continue;
+      const packed = this.#edges.at(edge);
+      edges.push({ from: this.#sources.at(edge), to: targetOf(packed), kind: edgeKindOf(packed) });
+    }
+    return withEdges(this.#graph, edges);
+  }
+
+  /** Whether there is a path from `from` to `to`. The search visits only nodes that lie between the two in the current order. */
+  #isReachable(from: number, to: number): boolean {
+    const last = this.#places[to] as number;
+    if ((this.#places[from] as number) > last) return false;
+    const { begins, edges } = this.#graph;
+    this.#search++;
+    this.#visits[from] = this.#search;
+    this.#stack.push(from);
+    while (this.#stack.length > 0) {
+      const node = this.#stack.pop();
+      for (let at = begins[node] as number; at < (begins[node + 1] as number); at++) {
+        this.#meet(node, targetOf(edges[at] as number), none, last);
+      }
+      for (let edge = this.#last[node] as number; edge !== none; edge = this.#previous.at(edge)) {
+        this.#meet(node, targetOf(this.#edges.at(edge)), edge, last);
+      }
+      if (this.#visits[to] === this.#search) {
+        this.#stack.truncate(0);
+        return true;
+      }
+    }
+    return false;
+  }
+
+  #meet(from: number, node: number, edge: number, last: number): void {
+    this.#steps++;
+    if (this.#visits[node] === this.#search || (this.#places[node] as number) > last) return;
+    this.#visits[node] = this.#search;
+    this.#parents[node] = from;
+    this.#parentEdges[node] = edge;
+    this.#stack.push(node);
+  }
+
+  /**
+   * Repairs the order for a new edge that points backward, from position `last` to position `first`. Within that range, the nodes reachable from the
+   * edge's target move behind all others. The preceding reachability search has marked them.
+   */
+  #moveVisited(first: number, last: number): void {
+    const moved: number[] = [];
+    let place = first;
+    const put = (node: number): void => {
+      this.#nodes[place] = node;
+      this.#places[node] = place++;
+    };
+    for (let at = first; at <= last; at++) {
+      const node = this.#nodes[at] as number;
+      if (this.#visits[node] === this.#search) moved.push(node);
+      else put(node);
+    }
+    for (const node of moved) put(node);
+    this.#steps += last - first;
+    this.#firstMoved = Math.min(this.#firstMoved, first);
+  }
+}

@@ -1,0 +1,83 @@
+import { kinds, type Subgraph, withEdges } from '../cycles/graph.ts';
+
+/** For each key, the assumed order of the transactions whose writes no read observed. */
+export type UnreadOrder = ReadonlyMap<number, readonly number[]>;
+
+/** Transactions in one component that wrote the same key in an unknown order. */
+export interface UnreadWriters {
+  readonly key: number;
+  readonly writers: readonly number[];
+  /** The transaction that read the key's latest version before writing the key, or `none`. If lost updates are forbidden, its write comes first. */
+  readonly updater: number;
+}
+
+export interface OrderTrial<Fault> {
+  readonly outcome: 'possible' | 'impossible' | 'undecided';
+  /** The violations found with the first order tried. */
+  readonly first: readonly Fault[];
+}
+
+/**
+ * Limits on how many write orders are tried. Each attempt costs the component's edge count, and the total is capped at `mostEdges`. At least
+ * `fewestOrders` orders are tried, however large the component is.
+ */
+const mostEdges = 2e7;
+const fewestOrders = 2;
+
+/**
+ * Tries every order of the unobserved writes until one produces no violations. Starts with the order in which the transactions completed, which is
+ * usually the right one.
+ */
+export function tryOrders<Fault>(
+  subgraph: Subgraph,
+  unread: readonly UnreadWriters[],
+  faultsOf: (subgraph: Subgraph, order: UnreadOrder) => readonly Fault[],
+): OrderTrial<Fault> {
+  const mostOrders = Math.max(fewestOrders, Math.floor(mostEdges / (subgraph.graph.edges.length + 1)));
+  let first: readonly Fault[] | null = null;
+  let tried = 0;
+  for (const order of ordersOf(unread)) {
+    if (tried++ === mostOrders) return { outcome: 'undecided', first: first ?? [] };
+    const faults = faultsOf(withOrder(subgraph, unread, order), order);
+    if (faults.length === 0) return { outcome: 'possible', first: [] };
+    first ??= faults;
+  }
+  return { outcome: 'impossible', first: first ?? [] };
+}
+
+function* ordersOf([next, ...others]: readonly UnreadWriters[]): Generator<Map<number, readonly number[]>> {
+  if (next === undefined) {
+    yield new Map();
+    return;
+  }
+  for (const rest of ordersOf(others)) {
+    for (const writers of permutations(next.writers)) yield new Map(rest).set(next.key, writers);
+  }
+}
+
+function* permutations(items: readonly number[]): Generator<readonly number[]> {
+  if (items.length < 2) yield items;
+  else {
+    for (const [at, item] of items.entries()) {
+      for (const rest of permutations(items.toSpliced(at, 1))) yield [item, ...rest];
+    }
+  }
+}
+
+/**
+ * Returns the component with ww edges for an assumed order of the writes that no read observed. Each writer gets an edge to the next. A writer that
+ * must come first, because it had read the key's latest version, also gets an edge to all the others.
+ */
+function withOrder(subgraph: Subgraph, unread: readonly UnreadWriters[], order: UnreadOrder): Subgraph {
+  const locals = new Map(Array.from(subgraph.nodes.subarray(0, subgraph.transactions), (node, local) => [node, local]));
+  const pairs: (readonly [from: number, to: number])[] = [];
+  for (const { key, writers, updater } of unread) {
+    const ordered = order.get(key) ?? [];
+    for (let at = 1; at < ordered.length; at++) pairs.push([ordered[at - 1] as number, ordered[at] as number]);
+    if (writers.includes(updater)) for (const other of writers) if (other !== updater) pairs.push([updater, other]);
+  }
+  const edges = pairs.map(([from, to]) => {
+    return { from: locals.get(from) as number, to: locals.get(to) as number, kind: kinds.ww };
+  });
+  return { ...subgraph, graph: withEdges(subgraph.graph, edges) };
+}

@@ -1,0 +1,158 @@
+import { IntList } from '../../int-list.ts';
+import { cutInTheMiddle, otherKindOf, textOf } from '../../linearizability/values.ts';
+
+/** A sentinel for a missing version, micro-operation, transaction or position. */
+export const none = -1;
+
+/**
+ * Assigns numbers to keys and their versions (list elements or register values). Numbers are zero-based and assigned in order of appearance. Each
+ * value is written to a key only once, so a value identifies its version.
+ */
+export class Versions {
+  readonly #keyIds = new Map<Value, number>();
+  /** For each key, a map from value to version. */
+  readonly #versionIds: Map<Value, number>[] = [];
+  readonly keyValues: Value[] = [];
+  /** Each version's value. */
+  readonly values: Value[] = [];
+  readonly keys = new IntList();
+  /** For each version, the micro-operation that wrote it, or `none`. Writes by failed transactions are excluded. */
+  readonly writers = new IntList();
+  /** For each version, the micro-operation that wrote it in a failed transaction, or `none`. */
+  readonly failedWriters = new IntList();
+  /**
+   * Tracks values that were written to the same key more than once, not counting failed transactions. Maps the version to the micro-operation of its
+   * second write. A read of such a value does not reveal which write it saw.
+   */
+  readonly rivals = new Map<number, number>();
+  /** The keys to which some value was written more than once, so that their reads cannot be checked. Maps each to the first such version. */
+  readonly ambiguous = new Map<number, number>();
+
+  keyOf(raw: unknown): number {
+    const value = toValue(raw);
+    let key = this.#keyIds.get(value);
+    if (key === undefined) {
+      key = this.keyValues.length;
+      this.#keyIds.set(value, key);
+      this.keyValues.push(value);
+      this.#versionIds.push(new Map());
+    }
+    return key;
+  }
+
+  get keyCount(): number {
+    return this.keyValues.length;
+  }
+
+  get count(): number {
+    return this.values.length;
+  }
+
+  /** Returns the version with this value, creating it if needed. */
+  idOf(key: number, value: Value): number {
+    const ids = this.#versionIds[key] as Map<Value, number>;
+    let id = ids.get(value);
+    if (id === undefined) {
+      id = this.values.length;
+      ids.set(value, id);
+      this.values.push(value);
+      this.keys.push(key);
+      this.writers.push(none);
+      this.failedWriters.push(none);
+    }
+    return id;
+  }
+
+  /** The versions of a key. */
+  of(key: number): number[] {
+    return [...(this.#versionIds[key]?.values() ?? [])];
+  }
+
+  /**
+   * Records a write of a version. If both a failed and a non-failed transaction wrote the same value, the version is attributed to the non-failed
+   * one.
+   */
+  written(version: number, microOperation: number, failed: boolean): void {
+    if (failed) {
+      this.failedWriters.set(version, microOperation);
+    } else if (this.writers.at(version) === none) {
+      this.writers.set(version, microOperation);
+    } else if (!this.rivals.has(version)) {
+      this.rivals.set(version, microOperation);
+      const key = this.keys.at(version);
+      if (!this.ambiguous.has(key)) this.ambiguous.set(key, version);
+    }
+  }
+
+  /** Formats a key for use in a sentence. */
+  keyText(key: number): string {
+    return elementText(this.keyValues[key] ?? '');
+  }
+
+  /** Formats a version's value for use in a sentence. */
+  text(version: number): string {
+    return elementText(this.values[version] ?? '');
+  }
+
+  /** Formats a version's key and value for use in a sentence. */
+  words(version: number): { readonly key: string; readonly value: string } {
+    return { key: this.keyText(this.keys.at(version)), value: this.text(version) };
+  }
+
+  /**
+   * Returns a hint for the report when a read returned a value that nobody wrote. If the same value was written with a different type (`1` versus
+   * `"1"`), the hint says so. Otherwise it suggests declaring an initial value with the command-line flags in `options`.
+   */
+  originInWords(version: number, options: string): string {
+    const other = otherKindOf(this.values[version]);
+    const isThere = other !== undefined && this.#versionIds[this.keys.at(version)]?.has(other);
+    if (!isThere) return ` (if it was there before, say so with ${options})`;
+    return ` (${other} was written as a ${typeof other === 'number' ? 'number' : 'text'})`;
+  }
+
+  /** Whether only a failed transaction wrote the version. */
+  isAborted(version: number): boolean {
+    return this.writers.at(version) === none && this.failedWriters.at(version) !== none;
+  }
+
+  /** Whether the version was never written by any transaction. */
+  isGarbage(version: number): boolean {
+    return this.writers.at(version) === none && this.failedWriters.at(version) === none;
+  }
+}
+
+/**
+ * A key or value from the history, in a form that a Map compares by content. Anything else, such as an array or object, is serialized to a string.
+ */
+export type Value = string | number | bigint | boolean;
+
+/** The prefix of serialized arrays, objects and other such values. It keeps the array `[1]` distinct from the string `"[1]"`. */
+const mark = '\0';
+
+export function toValue(raw: unknown): Value {
+  switch (typeof raw) {
+    case 'number':
+    case 'string':
+    case 'bigint':
+    case 'boolean':
+      return raw;
+    default:
+      return mark + textOf(raw);
+  }
+}
+
+/** Formats a value for use in a sentence: strings without quotes, anything else as JSON. */
+export function elementText(value: Value): string {
+  if (typeof value !== 'string') return textOf(value);
+  if (value.startsWith(mark)) return cutInTheMiddle(value.slice(mark.length));
+  return /^[\w.-]+$/.test(value) && !/^\d/.test(value) ? value : cutInTheMiddle(JSON.stringify(value));
+}
+
+/** The maximum number of list elements shown in a sentence. */
+const mostElements = 8;
+
+/** Formats a list for use in a sentence, such as `[1 2 3]`. For a long list, only the tail is shown, since it matters most. */
+export function shownList(elements: readonly Value[]): string {
+  const last = elements.slice(-mostElements).map(elementText).join(' ');
+  return elements.length > mostElements ? `[... ${last}]` : `[${last}]`;
+}

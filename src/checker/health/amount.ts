@@ -1,0 +1,46 @@
+import type { Overview } from '../overview.ts';
+import type { CheckerResult } from '../verdict.ts';
+import { fewestInVain } from './progress.ts';
+
+/** The load requested for a run, and whether the machine was too busy to sustain it. */
+export interface AskedLoad {
+  readonly seconds: number;
+  /** Requested number of operations per second. */
+  readonly rate: number;
+  readonly isMachineTooBusy: boolean;
+}
+
+/**
+ * The number of successful operations a run needs before it can be judged valid. With fewer, bugs go unnoticed. In an experiment with ten runs and a
+ * planted stale-read bug, no run had caught it after 25 successes, four had after 50, and nine after 100.
+ */
+const enough = 50;
+/** A short run cannot reach the usual minimum of 50 successful operations. It needs only this many per second of run time. */
+const enoughPerSecond = 2;
+const leastShare = 0.05;
+
+/**
+ * Downgrades a valid result of `checkProgress` to `unknown` if too few operations succeeded to trust it. A run normally needs 50 successes, and
+ * always at least 5% of its attempts. A short or low-rate run needs fewer than 50. It is also enough if half of the attempts succeeded, unless the
+ * machine was too busy to generate the requested load.
+ */
+export function withEnough(progress: CheckerResult, { seconds, rate, isMachineTooBusy }: AskedLoad): CheckerResult {
+  const { attempted, answered } = progress.stats as { readonly attempted: number; readonly answered: number };
+  const wanted = Math.min(enough, enoughPerSecond * seconds, (rate * seconds) / 2);
+  const needed = Math.max(leastShare * attempted, isMachineTooBusy ? wanted : Math.min(wanted, attempted / 2));
+  if (progress.valid !== true || answered >= needed) return progress;
+  const duration = seconds < 0.5 ? '' : ` in ${Math.round(seconds)} s`;
+  const reason = `only ${answered} of ${attempted} operations succeeded${duration}, too few to judge the system by`;
+  return { ...progress, valid: 'unknown', reason };
+}
+
+/** Applies a run's limits to the result of the guards for a history from any source: enough successes, and some of each frequent operation. */
+export function withEnoughInHistory(guards: CheckerResult, overview: Overview): CheckerResult {
+  const { attempted, succeeded, declined, byFunction, startTime = 0, endTime } = overview;
+  const answered = [...declined.values()].reduce((sum, count) => sum + count, succeeded);
+  const load = { seconds: ((endTime ?? 0) - startTime) / 1e9, rate: Number.MAX_VALUE, isMachineTooBusy: false };
+  const { valid, reason } = withEnough({ ...guards, stats: { attempted, answered } }, load);
+  const inVain = [...byFunction].find(([f, n]) => n.ok === 0 && !declined.has(f) && n.fail + n.info >= fewestInVain);
+  if (valid !== true || inVain === undefined) return { ...guards, valid, reason };
+  return { ...guards, valid: 'unknown', reason: `not one ${inVain[0]} succeeded` };
+}

@@ -1,0 +1,83 @@
+import { recordOf } from '../../base/value-checks.ts';
+import { type Operation, type Pair, pairOperations } from '../../history/operation.ts';
+import type { FaultRecord } from '../verdict.ts';
+
+/**
+ * Extracts the faults from a history. A nemesis named `X` records two calls for each fault, linked by the `fault` field in their values:
+ * - `start-X` injects the fault. It is invoked with `{"fault","description","leavesQuorum","hit","hub","leader","nodeCount","target"}` (see
+ *   `FaultRecord`). It completes with `{"fault","evidence","effective"}` once the fault is active.
+ * - `stop-X` heals the fault. It is invoked with `{"fault"}`. It also completes with `{"fault","evidence","effective"}`, or with
+ *   `"stillInForce":true` if healing failed.
+ *
+ * Faults may overlap. A fault took effect if either completion has `"effective":true`, because some evidence is only available during the fault and
+ * some only afterwards. A fault whose `start-X` never completed counts as ineffective. A fault that was never healed has no end time.
+ */
+export function faultsOf(history: readonly Operation[]): FaultRecord[] {
+  const starts = new Map<string, Pair>();
+  const stops = new Map<string, Pair>();
+  for (const pair of pairOperations(history)) {
+    const { process, f } = pair.invocation;
+    if (process !== 'nemesis') continue;
+    const name = nameOf(pair.invocation);
+    // A nemesis may make several attempts to heal a fault. Use the last successful `stop-` operation, or the last attempt if none succeeded.
+    if (f.startsWith('start-') && !starts.has(name)) starts.set(name, pair);
+    if (f.startsWith('stop-') && (hasEnded(pair) || !hasEnded(stops.get(name)))) stops.set(name, pair);
+  }
+  return [...starts].map(([name, start]) => faultOf(start, stops.get(name) ?? null));
+}
+
+/**
+ * Describes whether a fault took effect, or reports that the run ended too early to tell. Some effects are counted only when the fault is healed, and
+ * a shrunk run often ends before that.
+ */
+export function effectInWords({ effective, endTime }: FaultRecord): string {
+  if (effective) return 'effective';
+  return endTime === undefined ? 'the run ended before its effect could be measured' : 'no effect seen';
+}
+
+function faultOf(start: Pair, lastStop: Pair | null): FaultRecord {
+  const { description, leavesQuorum, hit, hub, leader, nodeCount } = recordOf(start.invocation.value);
+  const nemesis = start.invocation.f.slice('start-'.length);
+  const injected = seenBy(start.completion);
+  const healed = seenBy(lastStop?.completion ?? null);
+  const stop = recordOf(lastStop?.completion?.value)['stillInForce'] === true ? null : lastStop;
+  const endTime = stop?.completion?.time;
+  const parts = [start.invocation, start.completion, stop?.invocation, stop?.completion];
+  return {
+    nemesis,
+    description: typeof description === 'string' ? description : nemesis,
+    startTime: start.invocation.time ?? 0,
+    ...(start.completion?.time === undefined ? {} : { injectedTime: start.completion.time }),
+    ...(stop?.invocation.time === undefined ? {} : { stopTime: stop.invocation.time }),
+    ...(endTime === undefined ? {} : { endTime }),
+    effective: start.completion !== null && (injected.effective || healed.effective),
+    leavesQuorum: leavesQuorum === true,
+    ...(Array.isArray(hit) ? { hit: hit.filter((node) => typeof node === 'string') } : {}),
+    ...(typeof hub === 'string' ? { hub } : {}),
+    ...(typeof leader === 'string' || leader === null ? { leader } : {}),
+    ...(typeof nodeCount === 'number' ? { nodeCount } : {}),
+    evidence: [...injected.evidence, ...healed.evidence],
+    operations: parts.flatMap((operation) => (operation ? [operation.index] : [])),
+  };
+}
+
+/** Whether this `stop-` operation healed its fault. */
+function hasEnded(stop: Pair | undefined): boolean {
+  return stop?.completion != null && recordOf(stop.completion.value)['stillInForce'] !== true;
+}
+
+function seenBy(completion: Operation | null): { readonly evidence: readonly string[]; readonly effective: boolean } {
+  const { evidence, effective } = recordOf(completion?.value);
+  const sentences = Array.isArray(evidence) ? evidence.filter((sentence) => typeof sentence === 'string') : [];
+  const error = completion?.error;
+  return {
+    evidence: error === undefined ? sentences : [...sentences, `${error.code}: ${error.message}`],
+    effective: effective === true,
+  };
+}
+
+/** Returns the name that links a fault's operations. Falls back to the nemesis name, which may be all that histories from other tools provide. */
+function nameOf({ f, value }: Operation): string {
+  const { fault } = recordOf(value);
+  return typeof fault === 'string' ? fault : f.slice(f.indexOf('-') + 1);
+}

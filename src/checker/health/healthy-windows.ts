@@ -1,0 +1,94 @@
+import { recordOf } from '../../base/value-checks.ts';
+import type { Operation } from '../../history/operation.ts';
+import type { FaultRecord } from '../verdict.ts';
+import { faultsOf } from './faults.ts';
+
+/** An interval during which the set of active faults did not change and a majority of nodes were healthy. */
+export interface HealthyWindow {
+  readonly beginNs: number;
+  readonly endNs: number;
+  readonly faults: readonly FaultRecord[];
+  /** The nodes affected by the active faults. All other nodes are healthy. */
+  readonly hit: ReadonlySet<string>;
+}
+
+/**
+ * Returns all healthy windows that last at least `shortestNs`, from the first client operation until all faults are healed. Periods in which a fault
+ * is being injected or healed are excluded, because the fault's effect is uncertain during them. After a majority was killed, healing includes the time
+ * that the nodes take to start, up to `startNs`.
+ */
+export function healthyWindows(history: readonly Operation[], shortestNs: number, startNs = 0): HealthyWindow[] {
+  const faults = faultsOf(history).map((fault) => withStartup(fault, history, startNs));
+  const { beginNs, endNs } = timeUnderLoad(history);
+  const changes = faults.flatMap(({ startTime, injectedTime, stopTime, endTime }) =>
+    [startTime, injectedTime, stopTime, endTime].filter((time) => time !== undefined),
+  );
+  const moments = [beginNs, ...changes.filter((time) => time > beginNs && time < endNs), endNs].sort((a, b) => a - b);
+  return moments.slice(1).flatMap((toNs, at): HealthyWindow[] => {
+    const fromNs = moments[at] ?? beginNs;
+    if (toNs - fromNs < shortestNs) return [];
+    const present = faults.filter(({ startTime, endTime = endNs }) => startTime < toNs && endTime > fromNs);
+    const isSettled = present.every(
+      ({ injectedTime = endNs, stopTime = endNs }) => injectedTime <= fromNs && stopTime >= toNs,
+    );
+    if (!isSettled || !leaveQuorumTogether(present)) return [];
+    return [{ beginNs: fromNs, endNs: toNs, faults: present, hit: nodesHit(present) }];
+  });
+}
+
+/**
+ * Extends a fault that killed a majority, or a dependency, until any node has served a client again, but by no more than `startNs`. The killed nodes
+ * themselves may never serve one, because clients do not talk to dependencies.
+ */
+function withStartup(fault: FaultRecord, history: readonly Operation[], startNs: number): FaultRecord {
+  const { nemesis, leavesQuorum, endTime } = fault;
+  if (startNs === 0 || leavesQuorum || endTime === undefined || !['kill', 'power'].includes(nemesis)) return fault;
+  const served = history.find(
+    ({ type, process, time = 0 }) => type === 'ok' && process !== 'nemesis' && time > endTime,
+  );
+  return { ...fault, endTime: Math.min(endTime + startNs, served?.time ?? Number.POSITIVE_INFINITY) };
+}
+
+/**
+ * The name of the nemesis operation that marks the end of startup. It completes once every node has served a client. The time before that is not
+ * checked for progress, because a system may take arbitrarily long to start.
+ */
+export const firstOperations = 'first-operations';
+
+function timeUnderLoad(history: readonly Operation[]): { readonly beginNs: number; readonly endNs: number } {
+  const isFirst = ({ process, f }: Operation): boolean => process === 'nemesis' && f === firstOperations;
+  const first = history.some(isFirst)
+    ? (history.find((operation) => isFirst(operation) && operation.type === 'info') ?? history.at(-1))
+    : history.find(({ process }) => process !== 'nemesis');
+  const isOver = ({ f, process, index, type, value }: Operation): boolean => {
+    if (process !== 'nemesis') return false;
+    // Look for healthy windows only up to the first unexpected node crash, because the history does not show which nodes are healthy afterwards. A
+    // crash during startup does not count if the node was restarted.
+    const isUpAgain = recordOf(value)['restart'] !== undefined && index < (first?.index ?? 0);
+    return f === 'recovery' || (f === 'node-crash' && type === 'info' && !isUpAgain);
+  };
+  const last = history.find(isOver);
+  return { beginNs: first?.time ?? 0, endNs: (last ?? history.at(-1))?.time ?? 0 };
+}
+
+/**
+ * Whether a majority of nodes can make progress while all of these faults are active. Faults that each leave a quorum may not leave one in
+ * combination. Together they may affect too many nodes. Or a partition may leave a single node (the hub) connecting the others, and another fault may
+ * hit that node.
+ */
+function leaveQuorumTogether(faults: readonly FaultRecord[]): boolean {
+  const hit = nodesHit(faults);
+  const hubs = new Set(faults.flatMap((fault) => fault.hub ?? []));
+  const nodeCount = Math.max(0, ...faults.map((fault) => fault.nodeCount ?? 0));
+  if (!faults.every((fault) => fault.leavesQuorum)) return false;
+  if (hubs.size > 1 || [...hubs].some((hub) => hit.has(hub))) return false;
+  // In a partial partition, one node (the hub) may be the only link between two sides. Combined with another fault, this can block elections even
+  // though a majority is connected. For example, a leader on one side commits entries that the hub lacks, and then dies. Only the hub can reach a
+  // majority, but the nodes that have those entries will not vote for it.
+  if (hubs.size > 0 && faults.filter((fault) => (fault.hit ?? []).length > 0).length > 1) return false;
+  return nodeCount === 0 || nodeCount - hit.size > nodeCount / 2;
+}
+
+function nodesHit(faults: readonly FaultRecord[]): Set<string> {
+  return new Set(faults.flatMap((fault) => fault.hit ?? []));
+}

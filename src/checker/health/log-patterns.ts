@@ -1,0 +1,142 @@
+import { type Anomaly, type CheckerResult, counted, Findings } from '../verdict.ts';
+
+/** A node's output or log file. */
+export interface NodeLog {
+  readonly node: string;
+  /** The name of the file or stream, such as `stdout`. */
+  readonly source: string;
+  readonly lines: Iterable<string>;
+}
+
+/** A pattern for lines that must not appear in a log. */
+export interface LogPattern {
+  /** The kind of anomaly to report, such as `crash` or `assertion`. */
+  readonly kind: string;
+  /** A regular expression that may match anywhere in the line. A string is compiled with the `u` flag. */
+  readonly pattern: string | RegExp;
+  /** A regular expression for lines that match `pattern` but are harmless. */
+  readonly except?: string | RegExp;
+}
+
+/** Patterns for messages that programs print when they crash. A program that is merely killed prints none of them. */
+export const crashPatterns: readonly LogPattern[] = [
+  { kind: 'crash', pattern: String.raw`\bpanic(ked)?\b(:| at )|^thread '.*' panicked|\bPANIC: |"level":"d?panic"` },
+  { kind: 'crash', pattern: String.raw`\b(SIGSEGV|SIGABRT|SIGBUS|[Ss]egmentation fault|core dumped)\b` },
+  { kind: 'crash', pattern: String.raw`^\s*(Uncaught|Unhandled) |unhandledRejection|Unhandled exception` },
+  // Messages from Go, the JVM, C++, Redis and its forks, MariaDB and MySQL.
+  { kind: 'crash', pattern: '^fatal error: |fatal error has been detected by the Java Runtime' },
+  { kind: 'crash', pattern: String.raw`\bterminate called (after|without)|^libc\+\+abi: terminating` },
+  { kind: 'crash', pattern: String.raw`\bBUG REPORT START\b|\bcrashed by signal\b|\b(mysqld|mariadbd) got signal \d` },
+  { kind: 'out-of-memory', pattern: 'OutOfMemoryError|[Oo]ut of memory|heap limit|std::bad_alloc' },
+  { kind: 'assertion', pattern: String.raw`\bAssertion(Error| failed|Failed| failure)|\bassertion failed|INVARIANT` },
+  // Messages from PostgreSQL (the wording changed in version 16) and MongoDB.
+  { kind: 'assertion', pattern: String.raw`\bTRAP: (FailedAssertion|failed Assert)|\b[Ii]nvariant failure\b` },
+  { kind: 'memory-error', pattern: String.raw`\b(Address|Leak|Memory|Thread|UndefinedBehavior)Sanitizer:` },
+  { kind: 'memory-error', pattern: String.raw`stack smashing detected|double free or corruption|(free|malloc)\(\): ` },
+  { kind: 'data-race', pattern: '^WARNING: DATA RACE' },
+  {
+    kind: 'corruption',
+    pattern: String.raw`\b(data|log|WAL|snapshot) (is )?corrupt(ed)?\b|[Cc]hecksum mismatch`,
+    // PostgreSQL prints this message whenever it is killed during recovery.
+    except: 'This probably means that some data is corrupted',
+  },
+  { kind: 'corruption', pattern: String.raw`\bpage verification failed\b` },
+];
+
+/**
+ * The value of the `node-logs` nemesis operation, which records the matching log lines at the end of a run. This allows a run to be checked from its
+ * history alone.
+ */
+export interface NodeLogsValue {
+  readonly logs: number;
+  readonly lines: number;
+  /** The first few matching lines for each kind of anomaly, such as `crash`. */
+  readonly failing: readonly FailingLine[];
+  /** The number of matching lines omitted from `failing`, by kind. */
+  readonly unlisted: Readonly<Record<string, number>>;
+}
+
+export interface FailingLine {
+  readonly kind: string;
+  readonly node: string;
+  readonly source: string;
+  readonly line: number;
+  readonly text: string;
+}
+
+const longestLine = 300;
+const listedPerKind = 10;
+
+/** Searches the logs of all nodes for lines that match a pattern. Throws if a pattern is invalid. */
+export function searchLogs(
+  logs: Iterable<NodeLog>,
+  patterns: readonly LogPattern[],
+  isHarmless: (line: string, node: string, kind: string) => boolean = () => false,
+): NodeLogsValue {
+  const compiled = patterns.map(({ kind, pattern, except }) => ({
+    kind,
+    pattern: expression(pattern),
+    except: except === undefined ? null : expression(except),
+  }));
+  const failing: FailingLine[] = [];
+  const unlisted: Record<string, number> = {};
+  const total = { logs: 0, lines: 0 };
+  for (const { node, source, lines } of logs) {
+    total.logs++;
+    let number = 0;
+    for (const line of lines) {
+      number++;
+      // The first matching pattern determines the kind of anomaly. Use `search` rather than `test`, because `search` ignores a regular expression's
+      // `lastIndex`.
+      const match = compiled.find(
+        ({ pattern, except }) => line.search(pattern) >= 0 && (except === null || line.search(except) < 0),
+      );
+      if (match === undefined || isHarmless(line, node, match.kind)) continue;
+      const { kind } = match;
+      const isListed = failing.filter((found) => found.kind === kind).length < listedPerKind;
+      if (isListed) failing.push({ kind, node, source, line: number, text: shortened(line.trim()) });
+      else unlisted[kind] = (unlisted[kind] ?? 0) + 1;
+    }
+    total.lines += number;
+  }
+  return { ...total, failing, unlisted };
+}
+
+/** Checks logs on their own, without a history. The verdict is `unknown` if the logs are empty. */
+export function checkLogs(logs: Iterable<NodeLog>, patterns: readonly LogPattern[] = crashPatterns): CheckerResult {
+  const found = searchLogs(logs, patterns);
+  const result = judgeLogs(found);
+  return found.lines > 0 ? result : { ...result, valid: 'unknown' };
+}
+
+/** Checks the node logs from a run. Empty logs are valid here, because the run is also covered by other checkers. */
+export function judgeLogs({ logs, lines, failing, unlisted }: NodeLogsValue): CheckerResult {
+  const findings = new Findings();
+  findings.addAll({ anomalies: failing.map((found) => ({ kind: found.kind, ...anomalyOf(found) })), unlisted });
+  const stats = { logs, lines, ...findings.counts() };
+  if (findings.total > 0) {
+    return { valid: false, reason: `log lines: ${findings.inWords()}`, ...findings.result(), stats };
+  }
+  const reason =
+    lines === 0
+      ? 'no node has logged anything'
+      : `nothing of note in ${counted(lines, 'line')} of ${counted(logs, 'log')}`;
+  return { valid: true, reason, anomalies: [], stats };
+}
+
+function expression(pattern: string | RegExp): RegExp {
+  return typeof pattern === 'string' ? new RegExp(pattern, 'u') : pattern;
+}
+
+function shortened(text: string): string {
+  return text.length > longestLine ? `${text.slice(0, longestLine)}...` : text;
+}
+
+function anomalyOf({ node, source, line, text }: FailingLine): Omit<Anomaly, 'kind'> {
+  return {
+    sentence: `${node} wrote in line ${line} of ${source}: ${text}`,
+    operations: [],
+    nodes: [node],
+    details: { source, line, text },
+  };
+}

@@ -1,0 +1,126 @@
+import { type Operation, pairOperations } from '../../history/operation.ts';
+import { enumeration } from '../verdict.ts';
+
+/**
+ * The completion value of the `machine-load` nemesis operation: the worst delays since the operation was invoked. Real-time runs record these
+ * operations continuously. Runs in virtual time have no delays.
+ */
+export interface MachineLoadValue {
+  /** The worst timer delay in milliseconds, for the `controller` and for each node's machine. */
+  readonly timersLateMs: Readonly<Record<string, number>>;
+  /** The time that each node spent waiting for a CPU, in milliseconds. A node is omitted if the kernel does not report this. */
+  readonly processorWaitMs: Readonly<Record<string, number>>;
+  /** The latency of a small synced disk write on each node's machine, in milliseconds. */
+  readonly diskWriteMs: Readonly<Record<string, number>>;
+  /** The percentage of time that processes were stalled on each resource (Linux PSI), or null if the kernel does not report it. */
+  readonly pressurePercent: Readonly<Record<'cpu' | 'io' | 'memory', number>> | null;
+}
+
+/** The delays that a run can tolerate, in milliseconds. */
+export interface Tolerance {
+  readonly nodesMs: number;
+  readonly controllerMs: number;
+  /**
+   * The delay in milliseconds above which an overloaded machine is assumed to slow the run proportionally. For example, at twice this delay, half of
+   * the time counts as lost. Omitted if the nodes' timeouts are known, because the nodes then tolerate any delay up to `nodesMs`.
+   */
+  readonly slowedFromMs?: number;
+  /** Advice shown to users whose machine exceeded these limits, written as full sentences. */
+  readonly remedy: string;
+}
+
+type Delays = Pick<MachineLoadValue, 'timersLateMs' | 'processorWaitMs' | 'diskWriteMs'>;
+
+interface Stretch {
+  readonly beginNs: number;
+  readonly endNs: number;
+  readonly load: Delays;
+  /**
+   * The fraction of this interval, from 0 to 1, that counts as lost because the machine was overloaded. It is 1 if any delay exceeded the tolerance.
+   */
+  readonly lost: number;
+}
+
+/**
+ * Tracks the time that a run lost because the machine was overloaded. Lost time excuses a lack of progress, but never a safety violation: a correct
+ * system upholds its guarantees no matter how slow the machine is.
+ */
+export class MachineLoad {
+  readonly #tolerance: Tolerance;
+  /** The intervals during which the machine was overloaded. */
+  readonly #busy: readonly Stretch[];
+
+  /** Reads the `machine-load` operations from a history and ignores all others. */
+  constructor(operations: Iterable<Operation>, tolerance: Tolerance) {
+    this.#tolerance = tolerance;
+    const measured = pairOperations([...operations].filter(({ f }) => f === 'machine-load'));
+    this.#busy = measured.flatMap(({ invocation, completion }) => {
+      const load = delaysIn(completion?.value);
+      if (completion === null || load === null) return [];
+      const lost = lostShare(load, tolerance);
+      return lost === 0 ? [] : [{ beginNs: invocation.time ?? 0, endNs: completion.time ?? 0, load, lost }];
+    });
+  }
+
+  /** Returns the time that the run lost in this interval, in nanoseconds, or 0 if nothing was measured. */
+  lostNs(fromNs = 0, untilNs = Number.POSITIVE_INFINITY): number {
+    return this.#busy
+      .filter(({ beginNs, endNs }) => beginNs < untilNs && fromNs < endNs)
+      .reduce(
+        (sum, { beginNs, endNs, lost }) => sum + lost * (Math.min(endNs, untilNs) - Math.max(beginNs, fromNs)),
+        0,
+      );
+  }
+
+  /** Describes which resources were too slow, with measurements and advice. Returns null if none were, or if nothing was measured. */
+  inWords(): string | null {
+    if (this.#busy.length === 0) return null;
+    const loads = this.#busy.map(({ load }) => load);
+    const { nodesMs, controllerMs, slowedFromMs = Number.POSITIVE_INFINITY, remedy } = this.#tolerance;
+    const limitOf = (who: string): number => Math.min(who === 'controller' ? controllerMs : nodesMs, slowedFromMs);
+    const worst = (words: string, of: (load: Delays) => Figures): string[] =>
+      delayInWords(words, loads.map(of), limitOf);
+    const delays = [
+      ...worst('timers were up to %s late', (load) => load.timersLateMs),
+      ...worst('nodes waited for a processor for up to %s', (load) => load.processorWaitMs),
+      ...worst('small writes to the disk took up to %s', (load) => load.diskWriteMs),
+    ];
+    const seconds = Math.ceil(this.lostNs() / 1e9);
+    return `The machine was too busy for ${seconds} s of the run: ${enumeration(delays)}. ${remedy}`;
+  }
+}
+
+type Figures = Readonly<Record<string, number>>;
+
+/** Parses measured delays. Returns null for invalid values, because the history may come from any source. */
+function delaysIn(value: unknown): Delays | null {
+  const { timersLateMs, processorWaitMs, diskWriteMs } = (value ?? {}) as Partial<Record<keyof Delays, unknown>>;
+  const areFigures = isFigures(timersLateMs) && isFigures(processorWaitMs) && isFigures(diskWriteMs);
+  return areFigures ? { timersLateMs, processorWaitMs, diskWriteMs } : null;
+}
+
+function isFigures(value: unknown): value is Figures {
+  return typeof value === 'object' && value !== null && Object.values(value).every(Number.isFinite);
+}
+
+/**
+ * Returns the fraction of a measurement interval, from 0 to 1, that counts as lost because the machine was overloaded. It is 1 if any delay exceeds
+ * its tolerance. Otherwise, it is the share of the longest delay that lies above `slowedFromMs`, or 0 if there is no such threshold.
+ */
+export function lostShare(load: Delays, tolerance: Tolerance): number {
+  const { nodesMs, controllerMs, slowedFromMs = Number.POSITIVE_INFINITY } = tolerance;
+  const { controller = 0, ...besideNodes } = load.timersLateMs;
+  const ofNodes = [besideNodes, load.processorWaitMs, load.diskWriteMs].flatMap(Object.values<number>);
+  const worstMs = Math.max(controller, ...ofNodes);
+  if (controller > controllerMs || ofNodes.some((delayMs) => delayMs > nodesMs)) return 1;
+  return Math.max(0, 1 - slowedFromMs / worstMs);
+}
+
+/** Describes the longest delay that exceeded its limit, and names the affected node. Returns an empty list if there is none. */
+function delayInWords(words: string, loads: readonly Figures[], limitOf: (who: string) => number): string[] {
+  const beyond = loads.flatMap(Object.entries<number>).filter(([who, delayMs]) => delayMs > limitOf(who));
+  const [worst] = beyond.toSorted(([, a], [, b]) => b - a);
+  if (worst === undefined) return [];
+  const [who, delayMs] = worst;
+  return [`${words.replace('%s', `${(delayMs / 1000).toFixed(1)} s`)} (${who})`];
+}

@@ -1,0 +1,26 @@
+import type { Operation } from '../../history/operation.ts';
+
+/** The error code for operations that were abandoned before anything was sent to the system under test. */
+export const notSent = 'not-sent';
+
+/** Error codes caused by the harness or its machine rather than by the system under test, such as an unknown hostname or too many open files. */
+const ownCodes: ReadonlySet<string> = new Set([
+  notSent,
+  'client-closed',
+  'not-offered',
+  'EADDRNOTAVAIL',
+  'EAI_AGAIN',
+  'EMFILE',
+  'ENFILE',
+  'ENOBUFS',
+  'ENOMEM',
+  'ENOTFOUND',
+  'ERR_MODULE_NOT_FOUND',
+]);
+/** The error message that older versions recorded for operations that were never sent. Those versions used the error code `timeout`. */
+const formerMessage = /^no client of .* is open yet$/;
+
+/** Whether an operation failed because of the harness or its machine. Such a failure says nothing about the system under test. */
+export function isUnsent({ type, error }: Pick<Operation, 'type' | 'error'>): boolean {
+  return type !== 'ok' && error !== undefined && (ownCodes.has(error.code) || formerMessage.test(error.message));
+}

@@ -1,0 +1,128 @@
+import { mixBits } from '../../../base/mix-bits.ts';
+
+const chunkEntries = 1 << 8;
+const headWords = 3;
+
+/**
+ * Records the configurations that a search has visited, so that it does not explore them again. A configuration consists of the position in the
+ * history, the object's state, the open calls that must take effect, and the open calls that may.
+ *
+ * Configuration A *covers* B if they are the same except that A has additional optional calls. A then offers every choice that B does, so if A leads
+ * to no solution, B can be skipped.
+ */
+export class Memo {
+  readonly #setWords: number;
+  readonly #entryWords: number;
+  readonly #chunks: Int32Array[] = [];
+  /**
+   * A hash table of configurations. Configurations that differ only in their optional calls share a bucket and form a linked list. A bucket holds the
+   * number of the list's first configuration plus 1, or 0 if it is empty.
+   */
+  #table = new Int32Array(1 << 8);
+  #entries = 0;
+  #heads = 0;
+
+  constructor(setWords: number) {
+    this.#setWords = setWords;
+    this.#entryWords = headWords + 2 * setWords;
+  }
+
+  get entries(): number {
+    return this.#entries;
+  }
+
+  /** Memory usage in bytes, including the extra space needed while the table is resized. */
+  get bytes(): number {
+    return this.#chunks.length * chunkEntries * this.#entryWords * 4 + this.#table.length * 12;
+  }
+
+  /**
+   * Adds a configuration, unless the same one was already visited with the same optional calls or a superset of them. Returns whether it was added.
+   */
+  add(position: number, state: number, must: Int32Array, may: Int32Array): boolean {
+    const mask = this.#table.length - 1;
+    let at = hashOf(position, state, must) & mask;
+    for (;;) {
+      const head = this.#table[at] as number;
+      if (head === 0) {
+        this.#table[at] = this.#append(position, state, must, may, 0) + 1;
+        this.#heads++;
+        if (this.#heads * 2 > this.#table.length) this.#grow();
+        return true;
+      }
+      if (this.#sameKey(head - 1, position, state, must)) {
+        if (this.#chainStandsFor(head, may)) return false;
+        this.#table[at] = this.#append(position, state, must, may, head) + 1;
+        return true;
+      }
+      at = (at + 1) & mask;
+    }
+  }
+
+  #sameKey(entry: number, position: number, state: number, must: Int32Array): boolean {
+    const chunk = this.#chunks[Math.floor(entry / chunkEntries)] as Int32Array;
+    const start = (entry % chunkEntries) * this.#entryWords;
+    if (chunk[start] !== position || chunk[start + 1] !== state) return false;
+    for (let word = 0; word < this.#setWords; word++) {
+      if (chunk[start + headWords + word] !== must[word]) return false;
+    }
+    return true;
+  }
+
+  #chainStandsFor(head: number, may: Int32Array): boolean {
+    for (let next = head; next !== 0; ) {
+      const entry = next - 1;
+      const chunk = this.#chunks[Math.floor(entry / chunkEntries)] as Int32Array;
+      const start = (entry % chunkEntries) * this.#entryWords;
+      const sets = start + headWords + this.#setWords;
+      let word = 0;
+      while (word < this.#setWords && ((may[word] as number) & ~(chunk[sets + word] as number)) === 0) word++;
+      if (word === this.#setWords) return true;
+      next = chunk[start + 2] as number;
+    }
+    return false;
+  }
+
+  #append(position: number, state: number, must: Int32Array, may: Int32Array, next: number): number {
+    const entry = this.#entries++;
+    const place = entry % chunkEntries;
+    if (place === 0) this.#chunks.push(new Int32Array(chunkEntries * this.#entryWords));
+    const chunk = this.#chunks[this.#chunks.length - 1] as Int32Array;
+    const start = place * this.#entryWords;
+    chunk[start] = position;
+    chunk[start + 1] = state;
+    chunk[start + 2] = next;
+    chunk.set(must, start + headWords);
+    chunk.set(may, start + headWords + this.#setWords);
+    return entry;
+  }
+
+  #grow(): void {
+    const former = this.#table;
+    const mask = former.length * 2 - 1;
+    this.#table = new Int32Array(former.length * 2);
+    for (const head of former) {
+      if (head === 0) continue;
+      const chunk = this.#chunks[Math.floor((head - 1) / chunkEntries)] as Int32Array;
+      const start = ((head - 1) % chunkEntries) * this.#entryWords;
+      const must = chunk.subarray(start + headWords, start + headWords + this.#setWords);
+      let at = hashOf(chunk[start] as number, chunk[start + 1] as number, must) & mask;
+      while (this.#table[at] !== 0) at = (at + 1) & mask;
+      this.#table[at] = head;
+    }
+  }
+}
+
+/** Hashes a configuration with the 32-bit MurmurHash3 mixing function. */
+function hashOf(position: number, state: number, must: Int32Array): number {
+  let hash = mix(mix(0x9747b28c, position), state);
+  for (let word = 0; word < must.length; word++) hash = mix(hash, must[word] as number);
+  return mixBits(hash) >>> 0;
+}
+
+function mix(hash: number, word: number): number {
+  let mixed = Math.imul(word, 0xcc9e2d51);
+  mixed = Math.imul((mixed << 15) | (mixed >>> 17), 0x1b873593);
+  const combined = hash ^ mixed;
+  return (Math.imul((combined << 13) | (combined >>> 19), 5) + 0xe6546b64) | 0;
+}

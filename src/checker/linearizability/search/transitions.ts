@@ -1,0 +1,91 @@
+import { PairTable } from '../../../base/pair-table.ts';
+import { type Budget, BudgetExceeded } from '../../budget.ts';
+import type { SequentialModel } from '../model.ts';
+
+/** A sentinel for "no state". */
+export const none = -1;
+
+const unknown = -2;
+
+/**
+ * Computes and memoizes a model's transitions, representing states and actions as numbers. A new transition may be slow to compute and produce a
+ * large state, so this class throws BudgetExceeded if time or memory runs out.
+ */
+export class Transitions {
+  readonly #model: SequentialModel;
+  readonly #budget: Budget;
+  readonly #states: unknown[] = [];
+  readonly #stateNumbers = new Map<string, number>();
+  readonly #actions: unknown[] = [];
+  readonly #actionNumbers = new Map<string, number>();
+  /** Cached results of `step`, keyed by state and action. A state is stored as its number plus 1, because 0 means "not computed yet". */
+  readonly #steps = new PairTable(1 << 7);
+  readonly #several: (readonly number[])[] = [];
+  #textLength = 0;
+
+  constructor(model: SequentialModel, budget: Budget) {
+    this.#model = model;
+    this.#budget = budget;
+  }
+
+  /** Estimated memory usage in bytes. */
+  get bytes(): number {
+    return 2 * this.#textLength + 200 * this.#states.length + this.#steps.bytes + 100 * this.#several.length;
+  }
+
+  state(number: number): unknown {
+    // No null check here, because null may be a valid model state.
+    return this.#states[number];
+  }
+
+  stateNumber(state: unknown): number {
+    const key = this.#model.stateKey(state);
+    const known = this.#stateNumbers.get(key);
+    if (known !== undefined) return known;
+    const number = this.#states.length;
+    this.#states.push(state);
+    this.#stateNumbers.set(key, number);
+    this.#textLength += key.length;
+    return number;
+  }
+
+  actionNumber(action: unknown): number {
+    const key = this.#model.actionKey(action);
+    const known = this.#actionNumbers.get(key);
+    if (known !== undefined) return known;
+    const number = this.#actions.length;
+    this.#actions.push(action);
+    this.#actionNumbers.set(key, number);
+    return number;
+  }
+
+  get actions(): readonly unknown[] {
+    return this.#actions;
+  }
+
+  /**
+   * Returns the number of the next state, or `none` (-1) if the action is illegal. If several next states are possible, returns a handle less than
+   * -1. Pass the handle to `several` to get their numbers.
+   */
+  step(state: number, action: number): number {
+    const known = this.#steps.get(state, action);
+    if (known === 0) return this.#learn(state, action);
+    return known > 0 ? known - 1 : known;
+  }
+
+  /** Returns the numbers of the possible next states, given the negative handle that `step` returns when there is more than one. */
+  several(number: number): readonly number[] {
+    return this.#several[unknown - number] ?? [];
+  }
+
+  #learn(state: number, action: number): number {
+    const { memoryBytes, heapBytes = memoryBytes } = this.#budget;
+    if (this.#budget.deadlineReached()) throw new BudgetExceeded('time');
+    if (this.bytes > heapBytes) throw new BudgetExceeded('memory');
+    const following = this.#model.step(this.state(state), this.#actions[action]);
+    let to = following.length === 0 ? none : this.stateNumber(following[0]);
+    if (following.length > 1) to = unknown - (this.#several.push(following.map((next) => this.stateNumber(next))) - 1);
+    this.#steps.add(state, action, to < 0 ? to : to + 1);
+    return to;
+  }
+}

@@ -1,0 +1,81 @@
+import { spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import type { Socket } from 'node:net';
+import { join } from 'node:path';
+import { ChaosError } from '../../../base/errors.ts';
+import { builtFolder } from '../../../base/real/package-folder.ts';
+import { patientTimeout } from '../../../base/real/patience.ts';
+import { notBuilt } from '../images/build-context.ts';
+
+/** The controller's connection to its watchdog, which removes the cluster if this process exits without calling `dismiss`. */
+export interface Watchdog {
+  /** Stops the watchdog. Must be called after everything has been removed. */
+  dismiss(): Promise<void>;
+}
+
+/** The cluster that a watchdog guards. Passed to the watchdog as a JSON argument. */
+export interface GuardedCluster {
+  readonly clusterId: string;
+  /** The run ID, included so that the watchdog can be identified in `ps` output. */
+  readonly runId: string;
+  readonly engines: readonly string[];
+  /** Ids of containers that the harness did not create. The watchdog leaves them running. */
+  readonly services: readonly string[];
+}
+
+const program = 'cluster/docker/cleanup/watchdog.js';
+const armWithinMs = 20_000;
+const endWithinMs = 2_000;
+
+/** Starts the watchdog and waits until it is ready. Rejects with `not-built` or `no-watchdog`. */
+export async function armWatchdog(guarded: GuardedCluster): Promise<Watchdog> {
+  const path = join(builtFolder, program);
+  if (!existsSync(path)) throw notBuilt(program);
+  // Spawn the watchdog detached, so that it does not receive Ctrl-C or other signals sent to the controller's process group.
+  const child = spawn(process.execPath, [path, JSON.stringify(guarded)], {
+    detached: true,
+    stdio: ['pipe', 'pipe', 'pipe'],
+  });
+  const ended = new Promise<void>((resolve) => {
+    child.once('exit', () => resolve());
+    child.once('error', () => resolve());
+  });
+  // Ignore write errors, because the watchdog may already have exited.
+  child.stdin.on('error', () => undefined);
+
+  await new Promise<void>((resolve, reject) => {
+    let complaint = '';
+    const fail = (reason: string) => {
+      cancelTimeout();
+      child.kill('SIGKILL');
+      reject(
+        new ChaosError('no-watchdog', `the process that cleans up after a crash does not start: ${reason}`, {
+          remedy: 'make sure that this machine can start one more Node.js process',
+        }),
+      );
+    };
+    const cancelTimeout = patientTimeout(armWithinMs, () => fail('it did not report in time'));
+    child.stderr.on('data', (text: Buffer) => {
+      complaint = (complaint + text.toString('utf8')).slice(-1000);
+    });
+    child.once('error', (error) => fail(error.message));
+    child.once('exit', (code) => fail(complaint.trim() || `it ended with ${code}`));
+    child.stdout.once('data', () => {
+      cancelTimeout();
+      resolve();
+    });
+  });
+  // Do not let the watchdog keep this process alive.
+  child.unref();
+  for (const stream of [child.stdin, child.stdout, child.stderr]) (stream as Socket).unref();
+
+  return {
+    dismiss: async () => {
+      child.stdin.end('done\n');
+      const timeout = setTimeout(() => child.kill('SIGKILL'), endWithinMs);
+      child.ref();
+      await ended;
+      clearTimeout(timeout);
+    },
+  };
+}

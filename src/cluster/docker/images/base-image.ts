@@ -1,0 +1,211 @@
+import { spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { mkdtemp, realpath, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { basename, join, resolve as resolvePath } from 'node:path';
+import type Docker from 'dockerode';
+import { asChaosError, ChaosError, failure, type Outcome, success } from '../../../base/errors.ts';
+import { engineMessage, engineStatus, prepareTestcontainers, workDone } from '../engine.ts';
+
+/**
+ * The image that all other images are built from. It must contain Node.js. For the agent, it must also contain nft and iptables, or apt-get to
+ * install them.
+ */
+export interface BaseImage {
+  readonly reference: string;
+  readonly id: string;
+}
+
+/**
+ * Returns the image named by RAFT_CHAOS_BASE_IMAGE, if that is set, pulling it if necessary. Otherwise uses the first of these that works:
+ * 1. The default image or an earlier local build, if the engine already has one. No registry is contacted.
+ * 2. The default image, pulled from a registry.
+ * 3. A new image, built locally from Debian packages.
+ *
+ * Rejects with `no-base-image` on failure.
+ */
+export async function baseImage(
+  docker: Docker,
+  environment: NodeJS.ProcessEnv,
+  say: (line: string) => void,
+): Promise<BaseImage> {
+  const asked = environment['RAFT_CHAOS_BASE_IMAGE'];
+  if (asked) {
+    return availableImage(docker, asked, say).catch((cause: unknown) => {
+      throw new ChaosError('no-base-image', asChaosError(cause, asked).message, {
+        remedy: 'correct or unset RAFT_CHAOS_BASE_IMAGE, or load the image into the engine with `docker load`',
+        cause,
+      });
+    });
+  }
+  const assembled = assembledReference();
+  const present = (await findImage(docker, defaultBase)) ?? (await findImage(docker, assembled));
+  if (present !== null) return present;
+  const pulled = await pull(docker, defaultBase);
+  if (pulled.ok) return pulled.value;
+  const { message } = pulled.error;
+  say(`no registry has ${defaultBase} for this engine (${message}): assembling a base image with mmdebstrap`);
+  await assemble(docker, assembled).catch((thrown: unknown) => {
+    throw notAssembled(asChaosError(thrown, 'mmdebstrap').message, message);
+  });
+  return existing(docker, assembled);
+}
+
+/** Finds an image in the engine, or pulls it from a registry. Rejects with `no-image` if both fail. */
+export async function availableImage(
+  docker: Docker,
+  reference: string,
+  say: (line: string) => void,
+): Promise<BaseImage> {
+  const present = await findImage(docker, reference);
+  if (present !== null) return present;
+  say(`pulling the image ${reference}`);
+  const pulled = await pull(docker, reference);
+  if (pulled.ok) return pulled.value;
+  const withLogin = await pullWithLogin(docker, reference);
+  if (withLogin !== null) return withLogin;
+  throw new ChaosError(
+    'no-image',
+    `the engine has no image ${reference}, and cannot pull it: ${pulled.error.message}`,
+    {
+      remedy: 'Correct the name, see that the engine reaches the registry, or load the image with `docker load`.',
+    },
+  );
+}
+
+/** Looks up an image in the engine by name. Resolves to null if it is not there. */
+export async function findImage(docker: Docker, reference: string): Promise<BaseImage | null> {
+  try {
+    return { reference, id: (await docker.getImage(reference).inspect()).Id };
+  } catch (thrown) {
+    if (engineStatus(thrown) === 404) return null;
+    throw thrown;
+  }
+}
+
+const defaultBase = 'node:22-bookworm-slim';
+const suite = 'bookworm';
+/**
+ * The Debian packages in the base image. Node.js needs libstdc++6, and the agent needs the others. The agent also needs Perl, which every Debian
+ * system has.
+ */
+const packages = ['libstdc++6', 'nftables', 'iptables', 'iproute2'];
+/**
+ * How long to wait for an image registry's first response, in milliseconds. Without a timeout, a firewall that drops packets would block startup
+ * forever.
+ */
+const registryAnswerMs = 20_000;
+
+function assembledReference(): string {
+  const recipe = JSON.stringify([suite, packages, process.version, process.arch]);
+  return `raft-chaos-base:${createHash('sha256').update(recipe).digest('hex').slice(0, 16)}`;
+}
+
+async function existing(docker: Docker, reference: string): Promise<BaseImage> {
+  const image = await findImage(docker, reference);
+  if (image === null) throw new ChaosError('no-base-image', `the engine has lost the image ${reference}`);
+  return image;
+}
+
+async function pull(docker: Docker, reference: string): Promise<Outcome<BaseImage>> {
+  const patience = new AbortController();
+  const timeout = setTimeout(() => patience.abort(), registryAnswerMs);
+  try {
+    const progress = await docker.pull(reference, { abortSignal: patience.signal });
+    clearTimeout(timeout);
+    await workDone(docker, progress);
+  } catch (thrown) {
+    const isSilent = patience.signal.aborted;
+    const message = isSilent ? `no answer within ${registryAnswerMs / 1000} s` : engineMessage(thrown);
+    return failure(new ChaosError('not-pulled', message));
+  } finally {
+    clearTimeout(timeout);
+  }
+  return success(await existing(docker, reference));
+}
+
+/** Pulls an image through testcontainers, which can find the `docker login` credentials. Resolves to null on failure. */
+async function pullWithLogin(docker: Docker, reference: string): Promise<BaseImage | null> {
+  prepareTestcontainers();
+  const { getContainerRuntimeClient, ImageName } = await import('testcontainers');
+  try {
+    const client = await getContainerRuntimeClient();
+    await client.image.pull(ImageName.fromString(reference));
+  } catch {
+    // Ignore this error. The caller has already tried to pull without credentials, and reports the error from that attempt.
+  }
+  return findImage(docker, reference);
+}
+
+/** Builds a minimal Debian image with this machine's Node.js binary. Takes about 20 seconds. */
+async function assemble(docker: Docker, reference: string): Promise<void> {
+  const directory = await mkdtemp(join(tmpdir(), 'raft-chaos-base-'));
+  const archive = join(directory, 'base.tar');
+  const { sharedObjects } = process.report.getReport() as { readonly sharedObjects: readonly string[] };
+  try {
+    await run('mmdebstrap', [
+      '--quiet',
+      '--variant=minbase',
+      `--include=${packages.join(',')}`,
+      ...nodeHooks(await realpath(process.execPath), sharedObjects).map((hook) => `--customize-hook=${hook}`),
+      // Check that the Node.js binary can load its libraries, so that a problem fails the build rather than every node later on.
+      '--customize-hook=chroot "$1" node --version >/dev/null',
+      suite,
+      archive,
+    ]);
+    const [repository, tag] = reference.split(':') as [string, string];
+    const progress = await docker.importImage(createReadStream(archive) as unknown as string, {
+      repo: repository,
+      tag,
+      changes: 'LABEL raft-chaos.image=base',
+    });
+    await workDone(docker, progress);
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
+}
+
+/**
+ * Returns the hooks of mmdebstrap that copy a Node.js binary into the image. `loaded` lists the paths of its shared libraries. Builds such as
+ * conda-forge's bring their own, in `../lib`. Those get a folder of their own, so that other programs keep using Debian's.
+ */
+export function nodeHooks(node: string, loaded: readonly string[]): readonly string[] {
+  const own = loaded.filter((path) => resolvePath(path, '..') === resolvePath(node, '../../lib'));
+  const folder = own.length === 0 ? '/usr/local' : '/opt/node';
+  return [
+    `mkdir -p "$1${folder}/bin" "$1${folder}/lib"`,
+    `upload '${node}' ${folder}/bin/node`,
+    `chmod 755 "$1${folder}/bin/node"`,
+    ...own.map((path) => `upload '${path}' ${folder}/lib/${basename(path)}`),
+    ...(own.length === 0 ? [] : [`ln -s ${folder}/bin/node "$1/usr/local/bin/node"`]),
+  ];
+}
+
+function run(command: string, args: readonly string[]): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const child = spawn(command, args, { stdio: ['ignore', 'ignore', 'pipe'] });
+    let errors = '';
+    child.stderr.setEncoding('utf8').on('data', (text: string) => {
+      errors = (errors + text).slice(-2000);
+    });
+    child.on('error', reject);
+    child.on('close', (status) => {
+      const lastLines = errors.trim().split('\n').slice(-3).join('; ');
+      if (status === 0) resolve();
+      else reject(new Error(`${command} ended with status ${status}: ${lastLines}`));
+    });
+  });
+}
+
+function notAssembled(failure: string, pullFailure: string): ChaosError {
+  return new ChaosError(
+    'no-base-image',
+    `no base image: ${defaultBase} cannot be pulled (${pullFailure}), nor one assembled (${failure})`,
+    {
+      remedy:
+        'give the engine a registry; or install mmdebstrap (apt-get install mmdebstrap) if a Debian mirror can be ' +
+        `reached; or load ${defaultBase} with \`docker load\`; or name an image with Node.js in RAFT_CHAOS_BASE_IMAGE`,
+    },
+  );
+}

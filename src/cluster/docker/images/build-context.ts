@@ -1,0 +1,104 @@
+import { createHash } from 'node:crypto';
+import { readdir, readFile, readlink, stat } from 'node:fs/promises';
+import { join, relative, sep } from 'node:path';
+import tar from 'tar-stream';
+import { ChaosError } from '../../../base/errors.ts';
+
+/** The files that an image is built from, including the Dockerfile, keyed by their paths in the build context. */
+export type BuildContext = ReadonlyMap<string, ContextFile>;
+
+/** Inline text, a copy of a local file, or a symbolic link. */
+export type ContextFile = { readonly text: string } | { readonly source: string } | { readonly link: string };
+
+/**
+ * Creates a build context from a Dockerfile and local files and folders. `sources` maps build context paths to local paths. Rejects with `not-built`
+ * if a source is missing.
+ */
+export async function contextOf(dockerfile: string, sources: Readonly<Record<string, string>>): Promise<BuildContext> {
+  const all = { ...sources, Dockerfile: dockerfile };
+  const found = await Promise.all(Object.entries(all).map(([place, source]) => filesAt(source, place)));
+  return new Map(found.flat());
+}
+
+/** Hashes all files in the build context together with `settings`, which covers everything else the image depends on. */
+export async function contextDigest(context: BuildContext, settings: string): Promise<string> {
+  const hash = createHash('sha256').update(`${settings}\n`);
+  for await (const { name, mode, linkname = '', bytes } of entriesOf(context)) {
+    hash.update(`${name} ${mode} ${linkname} ${bytes.length}\n`).update(bytes);
+  }
+  return hash.digest('hex').slice(0, 16);
+}
+
+/** Streams the build context as a tar archive, reading files only as fast as the engine consumes them. */
+export function contextArchive(context: BuildContext): NodeJS.ReadableStream {
+  const archive = tar.pack();
+  const fill = async (): Promise<void> => {
+    for await (const { bytes, ...header } of entriesOf(context)) {
+      await new Promise<void>((resolve, reject) => {
+        archive.entry(header, bytes, (error) => (error ? reject(error) : resolve()));
+      });
+    }
+    archive.finalize();
+  };
+  fill().catch((thrown: Error) => archive.destroy(thrown));
+  // The cast is safe: the archive is a readable stream, but its type comes from a different package.
+  return archive as unknown as NodeJS.ReadableStream;
+}
+
+interface Entry {
+  readonly name: string;
+  readonly type: 'file' | 'symlink';
+  readonly mode: number;
+  readonly linkname?: string;
+  readonly bytes: Buffer;
+}
+
+/** The number of files to read concurrently. Most files are small, so a batch fits in memory. */
+const groupSize = 64;
+
+async function* entriesOf(context: BuildContext): AsyncGenerator<Entry> {
+  const files = [...context].sort(([one], [other]) => (one < other ? -1 : 1));
+  for (let at = 0; at < files.length; at += groupSize) {
+    yield* await Promise.all(files.slice(at, at + groupSize).map(([name, file]) => entryOf(name, file)));
+  }
+}
+
+async function entryOf(name: string, file: ContextFile): Promise<Entry> {
+  if ('text' in file) return { name, type: 'file', mode: 0o644, bytes: Buffer.from(file.text) };
+  if ('link' in file) return { name, type: 'symlink', mode: 0o777, linkname: file.link, bytes: Buffer.alloc(0) };
+  const [{ mode }, bytes] = await Promise.all([stat(file.source), readFile(file.source)]);
+  // Keep only the execute bit, because the other permission bits depend on how the file was copied to this machine.
+  return { name, type: 'file', mode: (mode & 0o100) === 0 ? 0o644 : 0o755, bytes };
+}
+
+/**
+ * Lists a single file, or all files and symbolic links in a folder, with their paths in the build context. `place` is the build context path of
+ * `source`.
+ */
+export async function filesAt(source: string, place: string): Promise<readonly [string, ContextFile][]> {
+  const found = await stat(source).catch((cause: unknown) => {
+    throw notBuilt(source, cause);
+  });
+  if (!found.isDirectory()) return [[place, { source }]];
+  const entries = await readdir(source, { recursive: true, withFileTypes: true });
+  const copied = entries.filter((entry) => entry.isFile() || entry.isSymbolicLink());
+  return Promise.all(
+    copied.map(async (entry): Promise<[string, ContextFile]> => {
+      const path = join(entry.parentPath, entry.name);
+      const file = entry.isFile() ? { source: path } : { link: await readlink(path) };
+      return [`${place}/${pathFrom(source, path)}`, file];
+    }),
+  );
+}
+
+/** Returns a file's path relative to a folder. Always uses forward slashes, as build contexts do on every platform. */
+export function pathFrom(folder: string, path: string): string {
+  return relative(folder, path).split(sep).join('/');
+}
+
+export function notBuilt(path: string, cause?: unknown): ChaosError {
+  return new ChaosError('not-built', `${path} is missing, which the nodes need`, {
+    remedy: 'If it is a compiled program, build it: npm run build.',
+    cause,
+  });
+}

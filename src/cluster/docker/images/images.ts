@@ -1,0 +1,281 @@
+import { execFile } from 'node:child_process';
+import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join, relative } from 'node:path';
+import { promisify } from 'node:util';
+import type Docker from 'dockerode';
+import { present } from '../../../base/assert.ts';
+import { ChaosError } from '../../../base/errors.ts';
+import { entryOf } from '../../../base/multimap.ts';
+import { builtFolder } from '../../../base/real/package-folder.ts';
+import {
+  type ClusterPlan,
+  dependenciesOf,
+  type ImageAdditions,
+  type ImageSource,
+  imageOf,
+  isProject,
+  programOf,
+  type SystemDefinition,
+} from '../../../system/definition.ts';
+import { type Engine, engineMessage, workDone } from '../engine.ts';
+import { availableImage, type BaseImage, baseImage, findImage } from './base-image.ts';
+import { type BuildContext, contextArchive, contextDigest, contextOf, filesAt } from './build-context.ts';
+import { programContext } from './program-context.ts';
+
+/** The images for a cluster's containers. */
+export interface PodImages {
+  readonly base: BaseImage;
+  /** The image that the nodes run. Null if the system supplies its own container definitions or uses existing docker-compose containers. */
+  readonly node: BaseImage | null;
+  /** The dependencies' images, by name. An entry is null if the dependency supplies its own container definition or uses an existing container. */
+  readonly dependencies: ReadonlyMap<string, BaseImage | null>;
+  /** The image for upgrades. Same as `node` if the system defines none. */
+  readonly upgrade: BaseImage | null;
+  readonly agent: BaseImage;
+}
+
+export interface ImageOptions {
+  readonly system: SystemDefinition;
+  readonly systemOptions?: ClusterPlan['options'];
+  readonly environment: NodeJS.ProcessEnv;
+  /** Receives progress messages about slow steps, one line each. */
+  readonly say: (line: string) => void;
+}
+
+/** Finds or builds the agent and node images. Rejects with `not-built`, `no-base-image`, `no-image` or `image-build-failed`. */
+export async function podImages(docker: Docker, options: ImageOptions): Promise<PodImages> {
+  const { environment, say } = options;
+  const context = await agentContext();
+  const base = await baseImage(docker, environment, say);
+  const builder = new ImageBuilder(docker, base, say);
+  const { name, image, administration } = options.system;
+  const upgradeTo = administration?.upgradeTo;
+  const made = (system: SystemDefinition): Promise<BaseImage | null> => {
+    const source = imageOf(system, options.systemOptions ?? {});
+    if (source !== undefined) return builder.nodeImage(system.name, source);
+    return builder.programImage(system.name, present(system.program, 'a system has an image or a program'));
+  };
+  const node = made(options.system);
+  // Containers in a docker-compose project already have their images.
+  const names = isProject(image) ? [] : [...dependenciesOf(options.system).keys()];
+  const dependencies = Promise.all(
+    names.map(async (dependency) => [dependency, await made(programOf(options.system, dependency))] as const),
+  );
+  const upgrade =
+    upgradeTo === undefined || upgradeTo === image ? node : builder.nodeImage(`${name}-upgrade`, upgradeTo);
+  const agent = builder.image('raft-chaos-agent', context);
+  // Wait for all builds even if one fails, because the engine keeps running the others anyway.
+  await Promise.allSettled([node, dependencies, upgrade, agent]);
+  return {
+    ...{ base, node: await node, upgrade: await upgrade, agent: await agent },
+    dependencies: new Map(await dependencies),
+  };
+}
+
+/** Returns a function that copies an image from `source` to another engine, at most once per image and engine. */
+export function imageCopies(
+  source: Docker,
+  say: (line: string) => void,
+): (engine: Engine, reference: string | undefined) => Promise<void> {
+  const copies = new Map<string, Promise<void>>();
+  const copy = async ({ docker, address }: Engine, reference: string): Promise<void> => {
+    if (docker === source) return;
+    const [original, present] = await Promise.all([findImage(source, reference), findImage(docker, reference)]);
+    if (original === null) await availableImage(docker, reference, say);
+    if (original === null || original.id === present?.id) return;
+    say(`copying the image ${reference} to ${address}`);
+    await workDone(docker, await docker.loadImage(await source.getImage(reference).get()));
+  };
+  return (engine, reference = '') => {
+    const key = `${engine.address} ${reference}`;
+    return entryOf(copies, key, () => copy(engine, reference));
+  };
+}
+
+export const nodeImageFolder = join(dirname(builtFolder), 'node-image');
+
+const helperFiles = [
+  ...['machine-code', 'system-calls.txt', 'system-calls.pl'],
+  ...['clock-faults.pl', 'delays.pl', 'disk-faults.pl', 'slow-links.pl'],
+];
+
+function agentContext(): Promise<BuildContext> {
+  return contextOf(join(nodeImageFolder, 'agent.Dockerfile'), {
+    'package.json': join(nodeImageFolder, 'node-package.json'),
+    'dist/base': join(builtFolder, 'base'),
+    'dist/cluster/echoes.js': join(builtFolder, 'cluster', 'echoes.js'),
+    'dist/cluster/docker/agent': join(builtFolder, 'cluster', 'docker', 'agent'),
+    ...Object.fromEntries(helperFiles.map((name) => [name, join(nodeImageFolder, name)])),
+  });
+}
+
+interface Build {
+  /** The path of the Dockerfile in the build context. */
+  readonly dockerfile: string;
+  readonly buildArguments: Readonly<Record<string, string>>;
+}
+
+class ImageBuilder {
+  readonly #docker: Docker;
+  readonly #base: BaseImage;
+  readonly #say: (line: string) => void;
+
+  constructor(docker: Docker, base: BaseImage, say: (line: string) => void) {
+    this.#docker = docker;
+    this.#base = base;
+    this.#say = say;
+  }
+
+  async programImage(system: string, program: string): Promise<BaseImage> {
+    return this.image(imageName(system), await programContext(program));
+  }
+
+  async nodeImage(system: string, image: ImageSource): Promise<BaseImage | null> {
+    if (typeof image === 'string') return availableImage(this.#docker, image, this.#say);
+    const name = imageName(system);
+    if ('conda' in image) return this.#condaImage(name, image);
+    if ('container' in image || 'compose' in image) return null;
+    if (!('dockerfile' in image)) {
+      const lines = 'packages' in image ? debianLines(image.packages) : ['RUN mkdir -p /data'];
+      return this.image(name, await databaseContext(lines, image));
+    }
+    const { dockerfile, context = dirname(dockerfile), buildArguments = {} } = image;
+    if (typeof context !== 'string') return this.image(name, await contextOf(dockerfile, context), buildArguments);
+    // Always ask the engine to build this image, and rely on its build cache. Hashing the build context to detect changes would not work here,
+    // because only the engine knows which files .dockerignore excludes.
+    const reference = `${name}:latest`;
+    const source = { context, src: await readdir(context) };
+    await this.#build(reference, source, { dockerfile: relative(context, dockerfile), buildArguments });
+    return availableImage(this.#docker, reference, this.#say);
+  }
+
+  /** Builds an image unless it already exists. The tag is a hash of all the build inputs, so an existing image is never stale. */
+  async image(name: string, context: BuildContext, buildArguments: Build['buildArguments'] = {}): Promise<BaseImage> {
+    const reference = await this.#referenceOf(name, context, buildArguments);
+    const present = await findImage(this.#docker, reference);
+    return present ?? this.#fromContext(reference, context, buildArguments);
+  }
+
+  /**
+   * Builds an image from conda packages, unless it already exists. The image tag is a hash of the requested package names, not of the installed
+   * files. An existing image can therefore be found without installing the packages first.
+   */
+  async #condaImage(name: string, { conda, ...additions }: CondaPackages): Promise<BaseImage> {
+    const context = await databaseContext(condaLines(conda), additions);
+    const reference = await this.#referenceOf(name, context, {});
+    const present = await findImage(this.#docker, reference);
+    if (present !== null) return present;
+    this.#say(`installing ${conda.join(', ')} from conda-forge`);
+    const folder = await mkdtemp(join(tmpdir(), 'raft-chaos-conda-'));
+    try {
+      await installPackages(conda, join(folder, 'conda'));
+      const installed = await filesAt(join(folder, 'conda'), 'conda');
+      return await this.#fromContext(reference, new Map([...installed, ...context]), {});
+    } finally {
+      await rm(folder, { recursive: true, force: true });
+    }
+  }
+
+  async #referenceOf(name: string, context: BuildContext, buildArguments: Build['buildArguments']): Promise<string> {
+    return `${name}:${await contextDigest(context, JSON.stringify([this.#base.id, buildArguments]))}`;
+  }
+
+  async #fromContext(
+    reference: string,
+    context: BuildContext,
+    buildArguments: Build['buildArguments'],
+  ): Promise<BaseImage> {
+    this.#say(`building the image ${reference} on ${this.#base.reference}`);
+    await this.#build(reference, contextArchive(context), { dockerfile: 'Dockerfile', buildArguments });
+    return availableImage(this.#docker, reference, this.#say);
+  }
+
+  async #build(
+    reference: string,
+    source: NodeJS.ReadableStream | Docker.ImageBuildContext,
+    { dockerfile, buildArguments }: Build,
+  ): Promise<void> {
+    const settings = {
+      t: reference,
+      dockerfile,
+      buildargs: { BASE_IMAGE: this.#base.reference, ...buildArguments },
+      forcerm: true,
+    };
+    try {
+      await workDone(this.#docker, await this.#docker.buildImage(source, settings));
+    } catch (cause) {
+      throw new ChaosError('image-build-failed', `${reference}: ${engineMessage(cause)}`, {
+        remedy:
+          'Correct the image of the system, or what it needs. If RAFT_CHAOS_BASE_IMAGE is set, it must name an image with ' +
+          'Node.js and apt-get.',
+        cause,
+      });
+    }
+  }
+}
+
+function imageName(system: string): string {
+  return `raft-chaos-${system.toLowerCase()}`;
+}
+
+function debianLines(packages: readonly string[]): readonly string[] {
+  const install = `apt-get update && apt-get install -y --no-install-recommends ${packages.join(' ')}`;
+  return ['ENV DEBIAN_FRONTEND=noninteractive', `RUN ${install} && rm -rf /var/lib/apt/lists/* && mkdir -p /data`];
+}
+
+type CondaPackages = Extract<ImageSource, { readonly conda: readonly string[] }>;
+
+/** The install prefix for conda-forge packages in the image. This path is embedded in the installed files. */
+const condaFolder = '/opt/conda';
+
+function condaLines(packages: readonly string[]): readonly string[] {
+  return [
+    `LABEL raft-chaos.packages=${JSON.stringify(packages.join(' '))}`,
+    `COPY conda ${condaFolder}`,
+    `ENV PATH=${condaFolder}/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin`,
+    'RUN mkdir -p /data',
+  ];
+}
+
+/** Creates a build context whose Dockerfile has `lines`, then copies the files, and then runs the commands. */
+async function databaseContext(
+  lines: readonly string[],
+  { files = {}, run = [] }: ImageAdditions,
+): Promise<BuildContext> {
+  const copies = Object.entries(files);
+  const copied = await Promise.all(copies.map(([, source], at) => filesAt(source, `files/${at}`)));
+  const additions = [
+    ...copies.map(([place], at) => `COPY ${JSON.stringify([`files/${at}`, place])}`),
+    ...run.map((command) => `RUN ${command}`),
+  ];
+  // biome-ignore lint/suspicious/noTemplateCurlyInString: Docker puts the argument in.
+  const first = ['ARG BASE_IMAGE', 'FROM ${BASE_IMAGE}', 'LABEL raft-chaos.image=node', 'ENTRYPOINT []'];
+  return new Map([...copied.flat(), ['Dockerfile', { text: `${[...first, ...lines, ...additions].join('\n')}\n` }]]);
+}
+
+/** Installs packages on this machine rather than inside the image, because only this machine has the user's mirrors and certificates. */
+async function installPackages(packages: readonly string[], folder: string): Promise<void> {
+  const where = ['--prefix', folder, '--relocate-prefix', condaFolder, '--channel', 'conda-forge'];
+  const words = ['create', '--yes', '--quiet', ...where, ...packages];
+  try {
+    await promisify(execFile)('micromamba', words, { maxBuffer: 2 ** 26 });
+  } catch (cause) {
+    const { code, stderr = '', stdout = '' } = cause as { code?: unknown; stderr?: string; stdout?: string };
+    if (code === 'ENOENT') {
+      throw new ChaosError(
+        'no-micromamba',
+        'the image needs packages of conda-forge, and micromamba is not installed',
+        {
+          remedy: 'Install it: https://mamba.readthedocs.io. Or name an image that has the program.',
+          cause,
+        },
+      );
+    }
+    const said = `${stdout}${stderr}`.trim().split(/\s*\n/).slice(-8).join('; ');
+    throw new ChaosError('image-build-failed', `micromamba ${words.join(' ')}: ${said}`, {
+      remedy: 'Correct the names and versions: `micromamba search -c conda-forge NAME` lists them.',
+      cause,
+    });
+  }
+}

@@ -1,0 +1,61 @@
+import { type FilePlace, HistoryBuilder, type ReadHistory } from '../history-builder.ts';
+import { EdnReader } from './edn.ts';
+import { EdnError, type EdnPlace } from './edn-values.ts';
+
+/**
+ * Parses a Jepsen history: a vector or list of operations, or a sequence of top-level operations. Each operation is a map or record whose field names
+ * are keywords or strings. `HistoryBuilder` handles missing and unusual fields. If the file ends in the middle of an operation, that operation is
+ * dropped with a warning.
+ */
+export class EdnHistoryParser {
+  readonly history: HistoryBuilder;
+  readonly #reader: EdnReader;
+
+  constructor(file: string, language: 'edn' | 'json' = 'edn') {
+    this.history = new HistoryBuilder(
+      file,
+      `Each operation must be ${examples[language]}; correct it, or name another format with --format.`,
+    );
+    this.#reader = new EdnReader((form, place) => this.take(form, place), 'elements', language);
+  }
+
+  /** Parses the next chunk of text. Chunk boundaries may fall anywhere. */
+  push(text: string): void {
+    try {
+      this.#reader.push(text);
+    } catch (thrown) {
+      throw this.#located(thrown);
+    }
+  }
+
+  /** Finishes parsing and returns any operations not yet drained from `history`. Call this after the last chunk. */
+  end(): ReadHistory {
+    let torn: EdnPlace | null;
+    try {
+      torn = this.#reader.end();
+    } catch (thrown) {
+      throw this.#located(thrown);
+    }
+    return this.history.end(torn);
+  }
+
+  protected take(form: unknown, place: FilePlace): void {
+    this.history.take(form, place);
+  }
+
+  #located(thrown: unknown): unknown {
+    return thrown instanceof EdnError ? this.history.bad(thrown.message, thrown.place) : thrown;
+  }
+}
+
+/** Parses a JSON history, as written by elle-cli and other tools: an array of operations, or a sequence of top-level operations. */
+export class JsonHistoryParser extends EdnHistoryParser {
+  constructor(file: string) {
+    super(file, 'json');
+  }
+}
+
+const examples = {
+  edn: 'a map such as {:type :invoke, :process 0, :f :read, :value nil}, in one vector or one after another',
+  json: 'an object such as {"type":"invoke","process":0,"f":"read","value":null}, in one array or one after another',
+};

@@ -1,0 +1,81 @@
+import { HistoryBuilder, type ReadHistory } from '../history-builder.ts';
+import { parseEdn } from './edn.ts';
+import { EdnError, type EdnValue } from './edn-values.ts';
+
+/**
+ * Parses Jepsen's `history.txt`. Each line contains a tab-separated process, type, f, value and optional error. Also parses Jepsen's log, where the
+ * same lines have a prefix such as `INFO [jepsen worker 0] jepsen.util: `. Other lines are skipped with a warning. In Porcupine's test logs, a
+ * completion may have an error such as `:timed-out` in place of a value.
+ */
+export class JepsenLinesParser {
+  readonly #file: string;
+  readonly history: HistoryBuilder;
+  #count = 0;
+  #line = 0;
+  #passedOver = 0;
+
+  constructor(file: string) {
+    this.#file = file;
+    this.history = new HistoryBuilder(file, remedy);
+  }
+
+  /** Parses the next line, which must not include its line break. */
+  line(text: string): void {
+    this.#line++;
+    if (text.trim() === '') return;
+    const [, fromLog, said = text] = /^(.*?\bjepsen\.util(?: -|:) )(.*)$/.exec(text) ?? [];
+    const parts = /^(\S+)\s+:(\S+)\s+:(\S+)\s+([^\t]*[^\t\s])(?:\s*\t\s*(.*?))?\s*$/.exec(said);
+    if (parts === null) {
+      if (fromLog !== undefined || /^(?:\d+|:nemesis)\t/.test(said)) {
+        throw this.history.bad('expected process, :type, :f and value, with tabs between them', { line: this.#line });
+      }
+      this.#passedOver++;
+      return;
+    }
+    const [, process = '', type = '', f = '', value = '', error] = parts;
+    this.#count++;
+    this.history.take(
+      { process: this.#valueOf(process), type, f, ...this.#outcomeOf(process, type, value, error) },
+      { line: this.#line },
+    );
+  }
+
+  /** Finishes parsing and returns any operations not yet drained from `history`. Call this after the last line. */
+  end(): ReadHistory {
+    if (this.#count === 0) throw this.history.bad('no line of the file is an operation', { line: this.#line });
+    const { operations, warnings } = this.history.end(null);
+    if (this.#passedOver === 0) return { operations, warnings };
+    const warning = `${this.#file}: ${this.#passedOver} lines are no operations and were passed over`;
+    return { operations, warnings: [...warnings, warning] };
+  }
+
+  #outcomeOf(process: string, type: string, value: string, error: string | undefined): Record<string, unknown> {
+    // A nemesis operation's value is free text, so do not parse it.
+    if (process === ':nemesis') return { value };
+    const isError = error === undefined && (type === 'fail' || type === 'info') && value.startsWith(':');
+    if (isError) return { error: value.slice(1) };
+    return { value: this.#valueOf(value), ...(error === undefined ? {} : { error: errorIn(error) }) };
+  }
+
+  #valueOf(text: string): EdnValue {
+    try {
+      return parseEdn(text);
+    } catch (thrown) {
+      if (!(thrown instanceof EdnError)) throw thrown;
+      const found = `expected a value, found ${text.slice(0, 60)}: ${thrown.message}`;
+      throw this.history.bad(found, { line: this.#line });
+    }
+  }
+}
+
+/** Parses a completion's error. Jepsen prints error strings without quotes, so anything that is not valid EDN is returned unchanged. */
+function errorIn(text: string): EdnValue {
+  try {
+    return parseEdn(text);
+  } catch {
+    return text;
+  }
+}
+
+const remedy =
+  'Each line must be like "0\t:invoke\t:read\tnil", perhaps after "INFO  jepsen.util - "; correct it, or name another format with --format.';

@@ -1,0 +1,197 @@
+import { UsageError } from '../../base/errors.ts';
+import { sleep } from '../../base/ports/clock.ts';
+import type { Random } from '../../base/random.ts';
+import type { Cluster, Link } from '../../cluster/cluster.ts';
+import { choiceNamed, choicesIn } from '../choices.ts';
+import type { Evidence, Fault, NemesisContext, NemesisKind, NemesisOptions } from '../nemesis.ts';
+import { Aiming, isNodes, leavesQuorum, namedNodes, notOfThisCluster, withFirst } from '../targets.ts';
+import {
+  cutLinks,
+  cutting,
+  describe,
+  feasibleShapes,
+  fewestNodes,
+  type PartitionShape,
+  shapes,
+} from './partition-shapes.ts';
+
+/** The nemesis that cuts links so that some nodes cannot communicate with others. */
+export const partition: NemesisKind = {
+  name: 'partition',
+  summary: 'drops all packets on some links between nodes, in one or both directions',
+  options: {
+    shape: `one of ${shapes.join(', ')} (each in turn, in random order)`,
+    nodes: 'cuts off these nodes, such as n2 or n2+n3; with shape=one-way they still receive messages',
+  },
+  create: (options, context) => {
+    const named = sideOf(options, context);
+    const aiming = new Aiming(shapesOf(options, context), 'isolate-leader', context.random);
+    // Start with the `hosts` shape (a partition between machines), because no other nemesis affects the network between machines.
+    aiming.advance('hosts');
+    return async (cluster, first) => {
+      if (named !== undefined) return { shape: named.shape, groups: split(cluster.nodes, named.nodes) };
+      const shape = aiming.next();
+      const shuffled = aiming.leastHitFirst(context.random.shuffle(cluster.nodes));
+      const ordered = first === undefined ? shuffled : withFirst(first, shuffled);
+      const chosen = await chooseGroups(shape, cluster, ordered, context.random, aiming);
+      aiming.count(cutting(cluster.nodes, cutLinks(shape, chosen.groups)).off);
+      return { shape, ...chosen };
+    };
+  },
+  needsSeveralNodes: true,
+  atLeader: { shape: 'isolate-leader' },
+  aim: ({ shape: name, groups }, cluster) => {
+    const shape = choiceNamed(name, shapes, 'shape');
+    if (!isGroups(groups, cluster)) throw notOfThisCluster(groups, cluster);
+    return faultOf(shape, groups, cluster);
+  },
+  draw: (random, nodeCount) => (random.integer(1, 2) === 1 ? {} : { shape: random.pick(feasibleShapes(nodeCount, 1)) }),
+};
+
+/** Returns the nodes named by the `nodes` option, which form one side of the partition. Returns undefined if the option is unset. */
+function sideOf(options: NemesisOptions, context: NemesisContext) {
+  const nodes = namedNodes(options, 'partition', context);
+  if (nodes === undefined) return undefined;
+  const shape = options.get('shape') ?? 'halves';
+  if ((shape === 'halves' || shape === 'one-way') && nodes.length < context.nodes.length) {
+    return { shape, nodes } as const;
+  }
+  throw new UsageError('bad-nemesis', `nemesis partition: nodes=${nodes.join('+')} with shape=${shape}`, {
+    remedy: 'Name some of the nodes, not all, with shape=halves (which is the default then) or shape=one-way.',
+  });
+}
+
+function shapesOf(options: NemesisOptions, context: NemesisContext): readonly PartitionShape[] {
+  const nodeCount = context.nodes.length;
+  const chosen = choicesIn(options, 'shape', shapes);
+  const feasible = feasibleShapes(nodeCount, context.hosts?.length ?? 1, chosen);
+  if (feasible.length > 0) return feasible;
+  const [shape = 'halves'] = chosen;
+  if (shape === 'hosts') {
+    throw new UsageError(
+      'bad-nemesis',
+      'nemesis partition: all nodes run on one machine, so there is no other machine to cut off',
+      {
+        remedy: 'Spread them over several engines with --engines, or ask for another shape.',
+      },
+    );
+  }
+  throw new UsageError('bad-nemesis', `nemesis partition: shape ${shape} takes ${fewestNodes[shape]} nodes or more`, {
+    remedy: 'Ask for more nodes, such as --nodes 5, or for another shape.',
+  });
+}
+
+interface ChosenGroups {
+  readonly groups: readonly (readonly string[])[];
+  readonly note?: string;
+}
+
+async function chooseGroups(
+  shape: PartitionShape,
+  cluster: Cluster,
+  shuffled: readonly string[],
+  random: Random,
+  aiming: Aiming<PartitionShape>,
+): Promise<ChosenGroups> {
+  const half = Math.floor(cluster.nodes.length / 2);
+  const [first = ''] = shuffled;
+  switch (shape) {
+    case 'halves':
+      return { groups: split(cluster.nodes, shuffled.slice(0, half)) };
+    case 'isolate-one':
+      return { groups: split(cluster.nodes, [first]) };
+    case 'isolate-leader': {
+      const { node, ...note } = await aiming.leaderOr(first, cluster);
+      return { groups: split(cluster.nodes, [node]), ...note };
+    }
+    case 'one-way': {
+      const groups = split(cluster.nodes, shuffled.slice(0, random.integer(1, half)));
+      return { groups: random.integer(0, 1) === 0 ? groups : groups.toReversed() };
+    }
+    case 'bridge': {
+      const [left = [], right = []] = split(shuffled.slice(1), shuffled.slice(1, 1 + half));
+      return { groups: [left, [first], right] };
+    }
+    case 'ring':
+      return { groups: [shuffled] };
+    case 'hosts':
+      return { groups: cluster.hosts };
+  }
+}
+
+function split(nodes: readonly string[], group: readonly string[]): readonly (readonly string[])[] {
+  return [nodes.filter((node) => group.includes(node)), nodes.filter((node) => !group.includes(node))];
+}
+
+function faultOf(shape: PartitionShape, groups: readonly (readonly string[])[], cluster: Cluster): Fault {
+  const links = cutLinks(shape, groups).filter((link) => cluster.partitions.joins(link));
+  const { off: hit, hub } = cutting(cluster.nodes, links);
+  let leaked = false;
+  return {
+    description: describe(shape, groups),
+    leavesQuorum: leavesQuorum(cluster, hit, links),
+    hit,
+    ...(hub === null ? {} : { hub }),
+    inject: async (fault) => {
+      const evidence = await inject(cluster, fault, links);
+      leaked = !evidence.effective;
+      return evidence;
+    },
+    heal: async (fault) => {
+      const evidence = await heal(cluster, fault, links);
+      // If a link that should have been cut still let connections through, the fault does not count as effective. The partition that occurred was not
+      // the one that the report describes.
+      return { ...evidence, effective: evidence.effective && !leaked };
+    },
+  };
+}
+
+function isGroups(groups: unknown, cluster: Cluster): groups is readonly (readonly string[])[] {
+  return Array.isArray(groups) && groups.every((group) => isNodes(group, cluster));
+}
+
+async function inject(cluster: Cluster, fault: string, links: readonly Link[]): Promise<Evidence> {
+  await cluster.partitions.cut(fault, links);
+  const open = await cluster.partitions.probe();
+  const leaking = links.filter((link) => includes(open, link));
+  const sentence =
+    leaking.length === 0
+      ? `probes: none of the ${links.length} links that were cut lets a connection through`
+      : `probes: ${leaking.length} of the ${links.length} links that were cut still let connections through: ${format(leaking)}`;
+  return { evidence: [sentence], effective: links.length > 0 && leaking.length === 0, observed: { leaking } };
+}
+
+async function heal(cluster: Cluster, fault: string, links: readonly Link[]): Promise<Evidence> {
+  const dropped = (await cluster.partitions.dropped()).filter((count) => count.packets > 0 && includes(links, count));
+  const packets = dropped.reduce((sum, count) => sum + count.packets, 0);
+  await cluster.partitions.heal(fault);
+  const healed = await probeUntilOpen(cluster, links);
+  const evidence = [
+    `packet counters: ${packets} packets dropped on ${dropped.length} of ${links.length} links`,
+    healed.length === 0
+      ? 'probes: every link lets connections through again'
+      : `probes: still closed after the heal (another fault may hold them): ${format(healed)}`,
+  ];
+  return { evidence, effective: dropped.length === links.length, observed: { dropped, stillClosed: healed } };
+}
+
+/**
+ * Returns the links that are still closed after healing. Closed links are probed up to three times, because a probe may be lost just as a link
+ * reopens.
+ */
+async function probeUntilOpen(cluster: Cluster, links: readonly Link[]): Promise<readonly Link[]> {
+  for (let attempt = 1; ; attempt++) {
+    const open = await cluster.partitions.probe();
+    const closed = links.filter((link) => !includes(open, link));
+    if (closed.length === 0 || attempt === 3) return closed;
+    await sleep(cluster.clock, 300);
+  }
+}
+
+function includes(links: readonly Link[], link: Link): boolean {
+  return links.some((candidate) => candidate.from === link.from && candidate.to === link.to);
+}
+
+function format(links: readonly Link[]): string {
+  return links.map((link) => `${link.from}→${link.to}`).join(', ');
+}

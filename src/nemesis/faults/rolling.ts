@@ -1,0 +1,90 @@
+import { deadlineAfter, pollUntil } from '../../base/ports/clock.ts';
+import type { Random } from '../../base/random.ts';
+import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
+import { findLeader, leaderStatus, nodeStatus, systemAnswer } from '../../cluster/status.ts';
+import { TestedNode } from '../../system/tested-node.ts';
+import type { Fault } from '../nemesis.ts';
+
+const questionTimeoutMs = 1000;
+const pauseMs = 200;
+/**
+ * How long to wait for a restarted node to serve clients again, in milliseconds. After that, the next node is restarted anyway, as an impatient
+ * operator would do.
+ */
+const patienceMs = 15_000;
+
+/** Returns all client-serving nodes in random order with the leader last, which is the order operators use to restart a cluster. */
+export async function leaderLast(cluster: Cluster, random: Random): Promise<readonly string[]> {
+  const shuffled = random.shuffle(servingNodes(cluster));
+  const leader = await findLeader(cluster, questionTimeoutMs);
+  return [...shuffled.filter((node) => node !== leader), ...shuffled.filter((node) => node === leader)];
+}
+
+/**
+ * Creates a fault that restarts nodes one at a time. Before each restart, it waits for the previous node to serve clients again. `restart` restarts
+ * one node and returns a note for the evidence.
+ */
+export function rolling(
+  cluster: Cluster,
+  nodes: readonly string[],
+  description: string,
+  restart: (node: string) => Promise<string>,
+): Fault {
+  return {
+    description,
+    // The fault preserves a majority, because only one node is down at a time.
+    leavesQuorum: true,
+    hit: [],
+    inject: async () => {
+      const { clock } = cluster;
+      const evidence: string[] = [];
+      let restarts = 0;
+      for (const node of nodes) {
+        const before = await cluster.observe(node);
+        const how = await restart(node);
+        const isBack = await pollUntil(clock, pauseMs, deadlineAfter(clock, patienceMs), async () =>
+          (await isServing(cluster, node)) ? true : null,
+        );
+        const after = await cluster.observe(node);
+        if (after.starts > before.starts) restarts++;
+        const serves = isBack ? 'serves again' : `does not serve within ${patienceMs / 1000} s`;
+        const seen = `start ${after.starts}, process ${after.detail}, a connection is ${after.connection}`;
+        evidence.push(`${node}: ${seen}, ${serves}, ${how}`);
+      }
+      return { evidence, effective: restarts > 0, observed: { restarts } };
+    },
+    heal: async () => ({ evidence: ['a restart is not undone'], effective: false, observed: {} }),
+  };
+}
+
+/** Whether the node accepts clients, meets the system's own `ready` conditions, and follows a leader. */
+async function isServing(cluster: Cluster, node: string): Promise<boolean> {
+  const { plan, system } = cluster;
+  const { ready = {} } = system;
+  const tested = (name: string) => new TestedNode(name, cluster, questionTimeoutMs);
+  const { state, connection } = await cluster.observe(node);
+  const serving = servingNodes(cluster);
+  if (!serving.includes(node)) return state === 'running';
+  if (connection !== 'accepted') return false;
+  try {
+    if (ready.node !== undefined) await systemAnswer(cluster, questionTimeoutMs, ready.node(tested(node), plan));
+    if (ready.cluster !== undefined) {
+      await systemAnswer(cluster, questionTimeoutMs, ready.cluster(serving.map(tested), plan));
+    }
+  } catch {
+    return false;
+  }
+  return system.status === undefined || isLed(cluster, node);
+}
+
+/**
+ * Whether the cluster has a leader, and this node either is that leader or follows one. A node that the leader does not list as a member also passes,
+ * because it cannot be expected to follow.
+ */
+async function isLed(cluster: Cluster, node: string): Promise<boolean> {
+  const leader = await leaderStatus(cluster, questionTimeoutMs);
+  if (leader === null) return false;
+  if (leader.node === node || leader.members?.some(({ id }) => id === node) === false) return true;
+  const status = await nodeStatus(cluster, node, questionTimeoutMs);
+  return status !== null && status.leader !== null;
+}

@@ -1,0 +1,49 @@
+import type { ChaosError } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports/clock.ts';
+import type { Random } from '../../base/random.ts';
+import type { NoticeCode } from '../notices.ts';
+import type { Effect, Event, Step } from '../protocol/events.ts';
+import type { Message, NodeId } from '../protocol/messages.ts';
+import type { ProtocolConfig, State } from '../protocol/state.ts';
+import type { Storage } from '../storage/storage.ts';
+import type { Transport } from '../transport/transport.ts';
+import type { Timing } from './timers.ts';
+
+export interface DriverSettings {
+  readonly config: ProtocolConfig;
+  /** The number of times this node has started, including this time. Used to make request IDs unique. */
+  readonly boot: number;
+  /** Whether this node had a committed entry in its log before this start. */
+  readonly hasLog: boolean;
+  readonly timing: Timing;
+  /** The number of committed entries after which the node takes a snapshot. Null disables snapshots. */
+  readonly snapshotEvery: number | null;
+  /** The total message size, in bytes, that triggers a snapshot even if there are only a few entries. */
+  readonly snapshotBytes: number;
+  /** The maximum chunk size for sending a snapshot, in bytes. Chunks start at `config.chunkBytes` and grow up to this limit. */
+  readonly mostChunkBytes: number;
+}
+
+export interface DriverPorts {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly storage: Storage;
+  readonly transport: Transport;
+  /** Overrides the protocol's step function. Tests use this to plant a bug. */
+  readonly step?: Step;
+}
+
+export interface DriverEvents {
+  /** A notice for an operator. `count` is the number of events that it covers. */
+  noticed(what: string, code: NoticeCode, count: number): void;
+  /** The node has stopped because its disk failed or an invariant was violated. */
+  failed(error: ChaosError): void;
+  readonly trace: DriverTrace | null;
+}
+
+/** An observer of everything that a node does. It must not throw. */
+export interface DriverTrace {
+  /** Called after every step of the protocol, before its effects are performed. */
+  stepped(before: State, after: State, events: readonly Event[], effects: readonly Effect[]): void;
+  message(event: 'send' | 'receive' | 'drop', from: NodeId, to: NodeId, message: Message, id: string): void;
+}

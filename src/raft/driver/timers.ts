@@ -1,0 +1,73 @@
+import { type Clock, nowMs, type Timer } from '../../base/ports/clock.ts';
+import type { Random } from '../../base/random.ts';
+import type { TimerName } from '../protocol/events.ts';
+
+export interface Timing {
+  /** The range from which each election timeout is drawn, in milliseconds. It must be the same on all nodes. See section 5.2 of the Raft paper. */
+  readonly electionTimeoutMs: readonly [low: number, high: number];
+  /**
+   * The interval between a leader's heartbeats. It must be at most half the minimum election timeout. Defaults to 75 ms or a quarter of that timeout,
+   * whichever is less.
+   */
+  readonly heartbeatIntervalMs: number;
+}
+
+/**
+ * The default timeouts, suitable for a local network. The election timeout should be much longer than the message delivery time (Raft paper, section
+ * 5.6).
+ */
+export const defaultTiming: Timing = { electionTimeoutMs: [300, 600], heartbeatIntervalMs: 75 };
+
+/** A timer counts as late if it fires more than this many milliseconds after its deadline. This happens when the process was busy or paused. */
+const lateMs = 10;
+
+/**
+ * A node's election and heartbeat timers.
+ *
+ * If a timer fires late because the process was busy or paused, it waits one more millisecond before it acts. This lets the node first handle the
+ * messages that arrived in the meantime, such as a heartbeat that makes an election unnecessary.
+ */
+export class Timers {
+  readonly #clock: Clock;
+  readonly #random: Random;
+  readonly #timing: Timing;
+  readonly #fired: (timer: TimerName) => void;
+  readonly #running: Record<TimerName, Timer | null> = { election: null, heartbeat: null };
+
+  constructor(clock: Clock, random: Random, timing: Timing, fired: (timer: TimerName) => void) {
+    this.#clock = clock;
+    this.#random = random;
+    this.#timing = timing;
+    this.#fired = fired;
+  }
+
+  /** Starts or restarts a timer, scaling its usual duration by `factor`. */
+  set(name: TimerName, factor = 1): void {
+    this.cancel(name);
+    this.#start(name, factor * this.#drawMs(name));
+  }
+
+  cancel(name: TimerName): void {
+    this.#running[name]?.cancel();
+    this.#running[name] = null;
+  }
+
+  stop(): void {
+    this.cancel('election');
+    this.cancel('heartbeat');
+  }
+
+  #drawMs(name: TimerName): number {
+    const { electionTimeoutMs, heartbeatIntervalMs } = this.#timing;
+    return name === 'heartbeat' ? heartbeatIntervalMs : this.#random.integer(...electionTimeoutMs);
+  }
+
+  #start(name: TimerName, delayMs: number, wasLate = false): void {
+    const deadlineMs = nowMs(this.#clock) + delayMs;
+    this.#running[name] = this.#clock.setTimer(delayMs, () => {
+      this.#running[name] = null;
+      if (!wasLate && nowMs(this.#clock) > deadlineMs + lateMs) this.#start(name, 1, true);
+      else this.#fired(name);
+    });
+  }
+}

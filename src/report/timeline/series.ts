@@ -1,0 +1,118 @@
+import { entryOf } from '../../base/multimap.ts';
+import { quantile } from '../../base/quantile.ts';
+import type { ClientOperation, OperationEnd } from '../outcomes.ts';
+import type { LatencyPoints, LatencySeries, Throughput } from '../page-data.ts';
+import type { Timeline } from './timeline.ts';
+
+/** Operations to plot as points. `shown` is the number of points, and `total` is the number of operations before sampling. */
+export interface Scatter {
+  readonly points: LatencyPoints;
+  readonly shown: number;
+  readonly total: number;
+}
+
+/** The maximum number of points in a chart. Additional points would be indistinguishable and would bloat the page. */
+const mostPoints = 6000;
+const scatterSlices = 300;
+
+export function sortedLatencies(pairs: Iterable<ClientOperation>, outcome: OperationEnd): Float64Array {
+  const latencies: number[] = [];
+  for (const pair of pairs) if (pair.outcome === outcome && pair.latencyNs !== null) latencies.push(pair.latencyNs);
+  return Float64Array.from(latencies).sort();
+}
+
+/** Completed operations per second. Operations are counted when they complete, not when they start. */
+export function throughput(pairs: readonly ClientOperation[], timeline: Timeline): Throughput {
+  const slices = Math.round(timeline.endNs / timeline.bucketNs);
+  const perSecond = 1e9 / timeline.bucketNs;
+  const counts = { ok: zeros(slices), fail: zeros(slices), info: zeros(slices) };
+  for (const { outcome, completion } of pairs) {
+    if (outcome === 'open' || completion?.time === undefined) continue;
+    const slice = sliceOf(completion.time, slices, timeline.endNs);
+    counts[outcome][slice] = (counts[outcome][slice] ?? 0) + 1;
+  }
+  const rates = (of: readonly number[]): number[] => of.map((count) => rounded(count * perSecond));
+  return { ok: rates(counts.ok), fail: rates(counts.fail), info: rates(counts.info) };
+}
+
+/** Computes latency quantiles for successful operations, grouped by start time. */
+export function latencyQuantiles(pairs: readonly ClientOperation[], timeline: Timeline): LatencySeries {
+  const slices = Math.round(timeline.endNs / timeline.bucketNs);
+  const bySlice: ClientOperation[][] = Array.from({ length: slices }, () => []);
+  for (const pair of pairs) {
+    const { time } = pair.invocation;
+    if (time !== undefined) bySlice[sliceOf(time, slices, timeline.endNs)]?.push(pair);
+  }
+  const sorted = bySlice.map((inSlice) => sortedLatencies(inSlice, 'ok'));
+  const at = (q: number): (number | null)[] => {
+    return sorted.map((latencies) => {
+      const ns = quantile(latencies, q);
+      return ns === null ? null : milliseconds(ns);
+    });
+  };
+  return { p50: at(0.5), p95: at(0.95), p99: at(0.99), max: at(1) };
+}
+
+/**
+ * Returns one point per operation for the latency chart, or a sample if there are too many.
+ *
+ * To sample, operations are grouped by time interval and outcome. Each group is sorted by latency, and every nth operation is kept, starting with the
+ * slowest. Operations whose history index is in `cited` are always kept.
+ */
+export function latencyScatter(
+  pairs: readonly ClientOperation[],
+  timeline: Timeline,
+  cited: ReadonlySet<number>,
+): Scatter {
+  const timed = pairs.filter((pair) => pair.latencyNs !== null);
+  const kept = timed.length <= mostPoints ? timed : sample(timed, timeline, cited);
+  const points: Record<keyof LatencyPoints, (readonly [number, number])[]> = { ok: [], fail: [], info: [] };
+  for (const { invocation, outcome, latencyNs } of kept) {
+    if (outcome === 'open' || latencyNs === null) continue;
+    points[outcome].push([Math.round((invocation.time ?? 0) / 1e5) / 1e4, milliseconds(latencyNs)]);
+  }
+  return { points, shown: kept.length, total: timed.length };
+}
+
+function sample(pairs: readonly ClientOperation[], timeline: Timeline, cited: ReadonlySet<number>): ClientOperation[] {
+  const groups = new Map<string, ClientOperation[]>();
+  for (const pair of pairs) {
+    const slice = sliceOf(pair.invocation.time ?? 0, scatterSlices, timeline.endNs);
+    entryOf(groups, `${slice} ${pair.outcome}`, () => []).push(pair);
+  }
+  const kept = new Set<ClientOperation>();
+  for (const pair of pairs) if (isCited(pair, cited)) kept.add(pair);
+  for (const group of groups.values()) {
+    const ranked = group.sort((a, b) => (b.latencyNs ?? 0) - (a.latencyNs ?? 0));
+    const count = Math.ceil((ranked.length * mostPoints) / pairs.length);
+    for (let i = 0; i < count; i++) {
+      const pair = ranked[Math.floor((i * ranked.length) / count)];
+      if (pair !== undefined) kept.add(pair);
+    }
+  }
+  return [...kept];
+}
+
+function isCited(pair: ClientOperation, cited: ReadonlySet<number>): boolean {
+  return cited.has(pair.invocation.index) || (pair.completion !== null && cited.has(pair.completion.index));
+}
+
+function sliceOf(time: number, slices: number, endNs: number): number {
+  return Math.min(slices - 1, Math.max(0, Math.floor((time / endNs) * slices)));
+}
+
+/**
+ * Converts nanoseconds to milliseconds. The result is clamped to at least one microsecond, because a simulation can produce zero, which a logarithmic
+ * axis cannot show.
+ */
+function milliseconds(ns: number): number {
+  return Math.max(0.001, Math.round(ns / 1e3) / 1e3);
+}
+
+function zeros(length: number): number[] {
+  return Array.from({ length }, () => 0);
+}
+
+function rounded(value: number): number {
+  return Math.round(value * 100) / 100;
+}

@@ -1,0 +1,89 @@
+import { readFileSync } from 'node:fs';
+import type { Dependency } from '../../system/definition.ts';
+import { inRealTime } from './real-time.ts';
+
+export interface PostgresOptions {
+  /** The name of the initial database. Defaults to `postgres`. */
+  readonly database?: string;
+  /** The name of the superuser, who needs no password. Defaults to `postgres`. */
+  readonly user?: string;
+  /** SQL that runs once, before the server accepts connections. */
+  readonly sql?: string;
+  /** SQL files to run once, in order, before `sql`. Relative paths are resolved against the current directory. */
+  readonly files?: readonly (string | URL)[];
+  /** PostgreSQL configuration parameters, such as `{ synchronous_commit: 'off' }`. */
+  readonly settings?: Readonly<Record<string, string>>;
+  /**
+   * Whether simulations use the PostgreSQL server that is installed on this machine (version 14 or newer) instead of PGlite. It is slower, but
+   * transactions overlap as in production, with row locks, deadlocks and all isolation levels. Each run starts a private server. Defaults to false.
+   *
+   * `now()`, `current_timestamp`, `random()` and random UUIDs follow from the seed. So do the timeouts for statements, locks, deadlocks and idle
+   * transactions, if they come from `settings`, a connection's parameters or `SET`. PL/pgSQL sees such a timeout or a deadlock as `query_canceled`.
+   * Process IDs, statistics views, the literal `'now'` and `pg_sleep` are real. Disk faults do not reach the server, and a crash loses no commit.
+   */
+  readonly server?: boolean;
+}
+
+const port = 5432;
+const startFile = '/etc/postgresql-start.sql';
+
+/**
+ * The container's startup script. On the first start, it initializes the database in a staging directory, and moves that into place only when done. A
+ * container killed during initialization therefore starts over instead of using half-initialized data.
+ */
+const startScript = `set -e; user=$1 database=$2; shift 2
+as='setpriv --reuid=postgres --regid=postgres --clear-groups'; bin=$(ls -d /usr/lib/postgresql/*/bin | tail -n 1)
+if [ ! -d /data/postgres ]; then
+  rm -rf /data/new; install -d -o postgres -m 700 /data/new
+  $as $bin/initdb -D /data/new -A trust -U "$user" -E UTF8 --locale C.UTF-8
+  echo 'host all all all trust' >> /data/new/pg_hba.conf
+  $as $bin/pg_ctl -D /data/new -w -o '-k /tmp -c listen_addresses=' start
+  [ "$database" = postgres ] || $bin/createdb -h /tmp -U "$user" -- "$database"
+  $bin/psql -h /tmp -U "$user" -v ON_ERROR_STOP=1 -f ${startFile} -- "$database"
+  $as $bin/pg_ctl -D /data/new -w stop
+  mv /data/new /data/postgres
+fi
+exec $as $bin/postgres -D /data/postgres -k /tmp -c 'listen_addresses=*' "$@"`;
+
+/**
+ * A PostgreSQL server for use in a system's `dependencies`. Docker runs use the Debian package. Simulations use @electric-sql/pglite, which must be
+ * installed separately, unless `server` is set. PGlite runs one transaction at a time, so it finds no races between them, and every verdict says so.
+ * A run that needs more is refused with the UsageError `not-simulated` (docs/databases.md).
+ *
+ * The server is declared to survive pauses, kills and power cuts. If `settings` turn off `fsync`, `synchronous_commit` or `full_page_writes`, it
+ * could lose data, so it is declared to survive only pauses.
+ */
+export function postgres(options: PostgresOptions = {}): Required<Pick<Dependency, 'port' | 'simulate'>> & Dependency {
+  const {
+    database = 'postgres',
+    user = 'postgres',
+    settings = {},
+    files = [],
+    sql: more = '',
+    server = false,
+  } = options;
+  const sql = [...files.map((file) => readFileSync(file, 'utf8')), more].join('\n');
+  const isDurable = ['fsync', 'synchronous_commit', 'full_page_writes'].every(
+    (name) => !/^(off|false|no|0)$/i.test(settings[name] ?? ''),
+  );
+  return {
+    port,
+    image: { packages: ['postgresql'] },
+    command: () => ['sh', '-c', startScript, 'postgres', user, database, ...wordsOf(settings)],
+    files: () => ({ [startFile]: sql }),
+    keep: /^$/,
+    survives: isDurable ? ['pause', 'kill', 'power'] : ['pause'],
+    simulate: async (machine) => {
+      const simulate = await inRealTime(machine, async () =>
+        server
+          ? (await import('./postgres/installed/simulate.ts')).simulateInstalledPostgres
+          : (await import('./postgres/simulate.ts')).simulatePostgres,
+      );
+      await simulate(machine, { port, content: { database, user, sql }, settings, isDurable });
+    },
+  };
+}
+
+function wordsOf(settings: Readonly<Record<string, string>>): readonly string[] {
+  return Object.entries(settings).flatMap(([name, value]) => ['-c', `${name}=${value}`]);
+}

@@ -1,0 +1,156 @@
+import { createHash } from 'node:crypto';
+import { readFile, rename, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { deserialize, serialize } from 'node:v8';
+import { brotliCompress, brotliDecompress, constants } from 'node:zlib';
+import type { PGlite } from '@electric-sql/pglite';
+import type { DiskImage } from '../../../base/ports/file-system.ts';
+import { type FirstContent, firstContentUs } from './content.ts';
+import { dataPath, type EngineWorld, importPglite, PostgresEngine, pgliteVersion } from './engine.ts';
+import { guardFunctions, requireVisibleChanges } from './limits.ts';
+import type { MemoryNode, ModuleFiles } from './module.ts';
+import { sqlText } from './statements.ts';
+
+/** A server's files, keyed by path relative to the data directory. Each directory precedes its contents. A null value denotes a directory. */
+type DataFiles = ReadonlyMap<string, Uint8Array | null>;
+
+/** Drops `template0`, which accounts for a third of all files. Only `create database` with `template template0` needs it. */
+const unusedDatabase = [
+  `update pg_database set datistemplate = false where datname = 'template0'`,
+  `drop database template0`,
+  `checkpoint`,
+];
+
+/** The number of bytes to decompress at once. One chunk for all files is three times as fast as Node's default chunks of 16 KiB. */
+const chunkBytes = 32 << 20;
+
+const prepared = new Map<string, Promise<DiskImage>>();
+
+/** The files for a new server with the given contents. They are built once per thread, and are read while the engine loads. */
+export function firstFiles(content: FirstContent, engine: Promise<PostgresEngine>): Promise<DiskImage> {
+  const key = JSON.stringify(content);
+  const made =
+    prepared.get(key) ?? emptyServer(engine).then(async (files) => imageOf(filled(files, content, await engine)));
+  prepared.set(key, made);
+  return made;
+}
+
+/** Builds the files for an empty server and caches them in this package. */
+export async function keepEmptyServer(): Promise<void> {
+  await emptyServer(Promise.resolve(await PostgresEngine.load()));
+}
+
+function filled(files: DataFiles, { database, user, sql }: FirstContent, engine: PostgresEngine): DataFiles {
+  requireVisibleChanges(sql);
+  // Rename the database and the superuser directly in the catalog, because `alter` cannot rename those of its own session. A second database would
+  // add hundreds of files, which the server goes through at each start.
+  const statements = [
+    ...(database === 'postgres'
+      ? []
+      : [`update pg_database set datname = ${sqlText(database)} where datname = 'postgres'`]),
+    ...(user === 'postgres' ? [] : [`update pg_authid set rolname = ${sqlText(user)} where oid = 10`]),
+    ...(sql.trim() === '' ? [] : [sql]),
+  ];
+  return statements.length === 0 ? files : changed(files, statements, engine);
+}
+
+/** Starts a server on these files, runs the SQL and returns the resulting files. The given files must not be used afterwards. */
+function changed(files: DataFiles, sql: readonly string[], engine: PostgresEngine): DataFiles {
+  const mount = (FS: ModuleFiles) => mountInMemory(FS, files);
+  engine.start({ world: worldInAdvance(), database: 'postgres', settings: {}, mount });
+  for (const statements of sql) {
+    engine.prepareFor(statements);
+    engine.query(statements);
+  }
+  return engine.stop((FS) => readFiles(FS, dataPath));
+}
+
+/**
+ * The environment in which a server's initial files are built. The clock is fixed, and the random numbers are
+ * deterministic, so every thread builds identical files.
+ */
+function worldInAdvance(): EngineWorld {
+  let state = 1;
+  return {
+    wallUs: () => firstContentUs,
+    monotonicNs: () => 0,
+    byte: () => {
+      state = (Math.imul(state, 1_103_515_245) + 12_345) & 0x7fffffff;
+      return (state >> 16) & 0xff;
+    },
+    log: () => undefined,
+  };
+}
+
+/** The files for an empty server. PGlite takes seconds to build them, so they are cached next to this module and shipped in the published package. */
+async function emptyServer(engine: Promise<PostgresEngine>): Promise<DataFiles> {
+  const hash = createHash('sha256').update(guardFunctions).digest('hex').slice(0, 8);
+  const kept = join(import.meta.dirname, `empty-server-${pgliteVersion()}-${hash}.br`);
+  const bytes = await readFile(kept).catch(() => null);
+  if (bytes !== null)
+    return deserialize(await promisify(brotliDecompress)(bytes, { chunkSize: chunkBytes })) as DataFiles;
+  const loaded = await engine;
+  const made = changed(await initialized(), [guardFunctions, ...unusedDatabase], loaded);
+  const params = { [constants.BROTLI_PARAM_QUALITY]: 5, [constants.BROTLI_PARAM_LGWIN]: 24 };
+  const compressed = await promisify(brotliCompress)(serialize(made), { params });
+  // Write to a temporary file and rename it, because other threads may be writing the same cache file. A failed write is ignored: if this directory
+  // is not writable, each process rebuilds the files.
+  const written = `${kept}.${process.pid}-${performance.now()}`;
+  await writeFile(written, compressed).then(
+    () => rename(written, kept),
+    () => undefined,
+  );
+  return made;
+}
+
+async function initialized(): Promise<DataFiles> {
+  const { PGlite } = await importPglite();
+  const server: PGlite = await PGlite.create({ initDbStartParams: ['--wal-segsize=1'] });
+  const { FS } = server.Module as unknown as { readonly FS: ModuleFiles };
+  await server.close();
+  return readFiles(FS, PGlite.paths.PGDATA);
+}
+
+/** Mounts an in-memory file system that takes over the files' buffers, and may change them. Returns a function that unmounts it. */
+function mountInMemory(FS: ModuleFiles, files: DataFiles): () => void {
+  FS.mkdirTree(dataPath);
+  FS.mount(FS.lookupPath('/').node.mount.type, {}, dataPath);
+  FS.chmod(dataPath, 0o700);
+  for (const [path, content] of files) {
+    if (content === null) FS.mkdirTree(`${dataPath}/${path}`, 0o700);
+    else FS.writeFile(`${dataPath}/${path}`, content, { canOwn: true });
+  }
+  return () => FS.unmount(dataPath);
+}
+
+/** Returns the files below an in-memory directory, without copying their contents. */
+function readFiles(FS: ModuleFiles, directory: string): DataFiles {
+  const files = new Map<string, Uint8Array | null>();
+  const read = ({ contents, usedBytes = 0, mode }: MemoryNode, path: string): void => {
+    if (!FS.isDir(mode)) {
+      const bytes = (contents as Uint8Array | null) ?? new Uint8Array(0);
+      files.set(path, new Uint8Array(bytes.buffer, bytes.byteOffset, usedBytes));
+      return;
+    }
+    if (path !== '') files.set(path, null);
+    for (const [name, node] of Object.entries(contents ?? {})) read(node, join(path, name));
+  };
+  read(FS.lookupPath(directory).node, '');
+  return files;
+}
+
+/** Converts the files to an image for the simulated disk. */
+function imageOf(files: DataFiles): DiskImage {
+  const inDirectories = new Map<string, [string, DiskImage][]>([['.', []]]);
+  for (const [path, content] of files) {
+    const entries: [string, DiskImage][] = [];
+    const image: DiskImage =
+      content === null
+        ? { kind: 'directory', list: () => entries }
+        : { kind: 'file', size: () => content.length, read: () => content };
+    if (content === null) inDirectories.set(path, entries);
+    inDirectories.get(dirname(path))?.push([path.slice(path.lastIndexOf('/') + 1), image]);
+  }
+  return { kind: 'directory', list: () => inDirectories.get('.') ?? [] };
+}

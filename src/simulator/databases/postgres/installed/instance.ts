@@ -1,0 +1,191 @@
+import { closeSync, constants, openSync, writeSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { present } from '../../../../base/assert.ts';
+import { UsageError } from '../../../../base/errors.ts';
+import { entryOf } from '../../../../base/multimap.ts';
+import { patientDeadline } from '../../../../base/real/patience.ts';
+import { type FirstContent, firstContentUs } from '../content.ts';
+import { PostgresBackend } from './backend.ts';
+import { PostgresPrograms, type RunningProgram } from './programs.ts';
+import {
+  clockFile,
+  clockText,
+  defaultTimeouts,
+  realSetting,
+  type SqlTimes,
+  virtualFunctions,
+  virtualSql,
+} from './virtual-sql.ts';
+
+type Settings = Readonly<Record<string, string>>;
+
+/** How long the server may take to start, in milliseconds of real time. */
+const longestStartMs = 60_000;
+
+/** Settings that keep the server private, and keep it from acting on its own in real time. They override the user's settings. */
+const ownSettings = {
+  ...{ listen_addresses: '', port: '5432', dynamic_shared_memory_type: 'mmap', restart_after_crash: 'off' },
+  ...{ autovacuum: 'off', bgwriter_lru_maxpages: '0', checkpoint_timeout: '1d', deadlock_timeout: '24d' },
+  ...{ max_worker_processes: '0', max_logical_replication_workers: '0', jit: 'off' },
+  // The real machine keeps its power, so the files are complete without syncs.
+  fsync: 'off',
+  ...{ logging_collector: 'off', log_min_messages: 'fatal', log_min_error_statement: 'panic' },
+};
+
+const initScript = `initdb -D "$1" -U "$2" -A trust -E UTF8 --locale C.UTF-8 --wal-segsize 1 --no-sync && : > "$1/${clockFile}"`;
+const serverScript =
+  'data=$1 first=$2; shift 2; [ -d "$data" ] || cp -Rp "$first" "$data" && exec postgres -D "$data" -k "$data" "$@"';
+
+let found: Promise<PostgresPrograms> | null = null;
+/** The data directories from which new servers are copied, keyed by their content. They are built once per thread. */
+const templates = new Map<string, Promise<string>>();
+let lastDirectory = 0;
+
+/** A real PostgreSQL server with a data directory of its own. Each run gets a new one, so even the IDs of tables and transactions repeat. */
+export class PostgresInstance {
+  readonly #programs: PostgresPrograms;
+  readonly #content: FirstContent;
+  readonly #directory: string;
+  readonly #template: string;
+  #running: { readonly program: RunningProgram; readonly monitor: PostgresBackend; readonly clock: number } | null =
+    null;
+  readonly #stopped = new Set<PostgresBackend>();
+
+  private constructor(programs: PostgresPrograms, content: FirstContent, template: string) {
+    lastDirectory += 1;
+    this.#programs = programs;
+    this.#content = content;
+    this.#directory = join(programs.folder, String(lastDirectory));
+    this.#template = template;
+  }
+
+  /** Creates a server that has not been started. Rejects with a UsageError if PostgreSQL is not installed, or if the content's SQL fails. */
+  static async create(content: FirstContent): Promise<PostgresInstance> {
+    found ??= PostgresPrograms.find();
+    const programs = await found;
+    const template = entryOf(templates, JSON.stringify(content), () =>
+      new PostgresInstance(programs, content, '').#initialize(),
+    );
+    return new PostgresInstance(programs, content, await template);
+  }
+
+  /** Fills the data directory with the first content, and resolves to its path. */
+  async #initialize(): Promise<string> {
+    const { database, user, sql } = this.#content;
+    const initdb = this.#programs.start(initScript, [this.#directory, user]);
+    if ((await initdb.ended) !== 0) throw new Error(`initdb has failed: ${initdb.lastWords()}`);
+    try {
+      if (database !== 'postgres') {
+        await this.#start({}, 'template1');
+        await this.query(`alter database postgres rename to "${database.replaceAll('"', '""')}"`);
+        await this.#end('SIGINT');
+      }
+      await this.#start({}, database);
+      // Without the template databases, each run has to copy only a third of the files.
+      await this.query('update pg_database set datistemplate = false');
+      for (const name of ['template0', 'template1']) await this.query(`drop database ${name}`);
+      await this.query(`${virtualFunctions}; select setseed(0)`);
+      this.setClock([firstContentUs, firstContentUs, firstContentUs]);
+      await this.query(virtualSql(sql).sql).catch(({ message }: Error) => {
+        throw new UsageError('bad-system', `the SQL of postgres() has failed: ${message}`, {
+          remedy: 'Correct its `sql` or `files`.',
+        });
+      });
+    } finally {
+      await this.#end('SIGINT');
+    }
+    return this.#directory;
+  }
+
+  /**
+   * Starts the server. If it is running, it crashes first, and recovers from its write-ahead log. The log is flushed before the crash, because real
+   * time would otherwise decide how much of it survives.
+   */
+  async restart(settings: Settings): Promise<void> {
+    if (this.#running !== null) {
+      await this.query(`set synchronous_commit = on; select pg_logical_emit_message(true, '', '')`);
+      await this.#end('SIGQUIT');
+    }
+    await this.#start(settings, this.#content.database);
+  }
+
+  /** Ends the server and removes its files. */
+  async discard(): Promise<void> {
+    await this.#end('SIGQUIT');
+    await rm(this.#directory, { recursive: true, force: true });
+  }
+
+  connect(parameters: Iterable<readonly [name: string, value: string]>): PostgresBackend {
+    return new PostgresBackend(join(this.#directory, `.s.PGSQL.${ownSettings.port}`), parameters);
+  }
+
+  /** Runs SQL in a session that belongs to the simulation itself. */
+  query(sql: string): ReturnType<PostgresBackend['query']> {
+    return present(this.#running, 'the server runs').monitor.query(sql);
+  }
+
+  /** Resolves to the IDs of the processes whose locks each of these backends is waiting for. */
+  async blockersOf(backends: readonly PostgresBackend[]): Promise<readonly (readonly number[])[]> {
+    const blockers = (pid: number): string =>
+      `array_to_json(array_remove(pg_blocking_pids(${pid}) || pg_safe_snapshot_blocking_pids(${pid}), pg_backend_pid()))`;
+    const [row = []] = await this.query(`select ${backends.map(({ pid }) => blockers(pid)).join()}`);
+    return row.map((pids) => JSON.parse(pids ?? '[]') as readonly number[]);
+  }
+
+  /** Sets the time that SQL sees. */
+  setClock(times: SqlTimes): void {
+    writeSync(present(this.#running, 'the server runs').clock, clockText(times), 0);
+  }
+
+  /** Stops a backend process, so that it does not continue on its own when it gets the lock that it is waiting for. */
+  stop(backend: PostgresBackend): void {
+    this.#stopped.add(backend);
+    backend.signal('SIGSTOP');
+  }
+
+  resume(backend: PostgresBackend): void {
+    this.#stopped.delete(backend);
+    backend.signal('SIGCONT');
+  }
+
+  async #start(settings: Settings, database: string): Promise<void> {
+    // One more connection is allowed for the simulation's own session.
+    const given = {
+      shared_buffers: '16MB',
+      ...defaultTimeouts,
+      ...settings,
+      max_connections: Number(settings['max_connections'] ?? 100) + 1,
+    };
+    const all = [
+      ...Object.entries(given).map(([name, value]) => [realSetting(name), value]),
+      ...Object.entries(ownSettings),
+    ];
+    const words = all.flatMap(([name, value]) => ['-c', `${name}=${value}`]);
+    const program = this.#programs.start(serverScript, [this.#directory, this.#template, ...words]);
+    for (const deadline = patientDeadline(longestStartMs); !program.hasEnded() && !deadline.isOver(); await sleep(5)) {
+      const monitor = this.connect(
+        Object.entries({ user: this.#content.user, database, default_transaction_isolation: 'read committed' }),
+      );
+      await monitor.answer();
+      if (monitor.isClosed) continue;
+      const clock = openSync(join(this.#directory, clockFile), constants.O_WRONLY | constants.O_NOFOLLOW);
+      this.#running = { program, monitor, clock };
+      return;
+    }
+    await program.end('SIGQUIT');
+    throw new Error(`the server did not start: ${program.lastWords()}`);
+  }
+
+  /** `SIGINT` shuts the server down cleanly. With `SIGQUIT` it exits at once, as in a crash. */
+  async #end(signal: 'SIGINT' | 'SIGQUIT'): Promise<void> {
+    const running = this.#running;
+    if (running === null) return;
+    this.#running = null;
+    closeSync(running.clock);
+    for (const backend of this.#stopped) backend.signal('SIGKILL');
+    this.#stopped.clear();
+    await running.program.end(signal);
+  }
+}

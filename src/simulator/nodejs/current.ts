@@ -1,0 +1,318 @@
+import { IncomingMessage, OutgoingMessage } from 'node:http';
+import { Socket } from 'node:net';
+import process from 'node:process';
+import type { Clock } from '../../base/ports/clock.ts';
+import type { EventLoop } from '../../base/ports/event-loop.ts';
+import type { Random } from '../../base/random.ts';
+import { callStack, isUserCode } from '../../base/subprocess/call-stack.ts';
+import { addNodeLocator, heartbeat } from '../../base/subprocess/watchdog.ts';
+import { takeOverLocale, useTimeZone } from './locale.ts';
+
+/** The events that Node emits for uncaught errors. */
+export type ErrorOrigin = 'uncaughtException' | 'unhandledRejection';
+
+/** The parts of a simulated process needed by the patched versions of Node's global functions. */
+interface Entered {
+  readonly name: string;
+  readonly variables: NodeJS.ProcessEnv;
+  readonly machine: { readonly clock: Clock; readonly eventLoop: EventLoop };
+  readonly random: Random;
+  readonly globals: Readonly<Record<string, unknown>> | null;
+  uncaught(error: unknown, origin?: ErrorOrigin, promise?: unknown): void;
+  emit(event: string, ...values: readonly unknown[]): boolean;
+  endTurn(): void;
+  warn(warning: Error): void;
+  abortAfter(delayMs: number): AbortSignal;
+  inThread<Value>(start: () => Promise<Value>): Promise<Value>;
+  refused(error: Error): void;
+}
+
+/**
+ * The simulated process whose code is running, or null while the harness is running. It stays set for a whole turn of Node's event loop, so the
+ * `process.nextTick` and promise callbacks that an event triggers are attributed to the same process.
+ */
+let current: Entered | null = null;
+
+/**
+ * Runs an event handler as the given simulated process. The process remains current afterwards, so that its `process.nextTick` and promise callbacks
+ * are attributed to it too. The caller must call the returned function once those have run.
+ */
+export function enter(process: Entered, event: () => void): () => void {
+  current = process;
+  heartbeat();
+  useTimeZone(process.variables);
+  try {
+    event();
+  } catch (error) {
+    try {
+      process.uncaught(error);
+    } catch (harnessError) {
+      current = null;
+      throw harnessError;
+    }
+  }
+  return leave;
+}
+
+/** Reports that the running program has called a function that is not simulated. */
+export function reportRefusal(error: Error): void {
+  current?.refused(error);
+}
+
+/** Runs code of the harness, such as a compiler, in the middle of a simulated process's turn. */
+export function asHarness<Value>(call: () => Value): Value {
+  const entered = current;
+  current = null;
+  try {
+    return call();
+  } finally {
+    current = entered;
+    heartbeat();
+  }
+}
+
+/** Ends the turn of the current process. Code that runs from now on belongs to the harness. */
+export function leave(): void {
+  try {
+    current?.endTurn();
+  } finally {
+    current = null;
+  }
+}
+
+/**
+ * The key of the method that cancels a simulated timer. The patched `clearTimeout`, `clearInterval` and `clearImmediate` call this method instead of
+ * Node's originals. If Node's `clearImmediate` received a simulated timer, it would decrement its count of real pending immediates and eventually
+ * stop running them.
+ */
+export const stopTimer = Symbol('stop');
+
+let isTakenOver = false;
+
+/** Node's original `setImmediate`, saved before the global is replaced. */
+const { setImmediate } = globalThis;
+
+/**
+ * Patches the few Node functions that all simulated programs on this thread share, such as `Date.now` and `Math.random`. When a simulated program
+ * calls one, it uses that program's virtual clock, seeded randomness and so on. For the harness and all other code, the behaviour is unchanged.
+ */
+export function takeOver(): void {
+  if (isTakenOver) return;
+  isTakenOver = true;
+  takeOverErrors();
+  takeOverGlobals();
+  takeOverRealm(globalThis);
+  addNodeLocator(() => current?.name);
+  takeOverBlobs();
+  if (Number.parseInt(process.versions.node, 10) <= 22) speedUpHttpMessages();
+}
+
+/** Routes uncaught errors and warnings to the simulated process that caused them. Node emits them as events on the real process. */
+function takeOverErrors(): void {
+  const { emit } = process;
+  const own = (name: string | symbol, ...values: readonly unknown[]): boolean => {
+    const guilty = current;
+    if (guilty !== null && name === 'rejectionHandled') return guilty.emit(name, ...values);
+    if (guilty !== null && name === 'uncaughtExceptionMonitor') return false;
+    if (guilty !== null && name === 'warning') {
+      guilty.warn(values[0] as Error);
+      return true;
+    }
+    if (guilty === null || (name !== 'uncaughtException' && name !== 'unhandledRejection')) {
+      return Reflect.apply(emit, process, [name, ...values]);
+    }
+    // After an uncaught exception, Node postpones the remaining `process.nextTick` callbacks until a `setImmediate` callback. Pause virtual time
+    // until they have run, so that they still count as part of this event.
+    const goOn = guilty.machine.eventLoop.hold();
+    setImmediate(() => void setImmediate(goOn));
+    guilty.uncaught(values[0], name, values[1]);
+    return true;
+  };
+  process.emit = own as typeof process.emit;
+}
+
+/**
+ * Patches Node's real globals, such as `setTimeout`, to forward a simulated program's calls to that program's simulated versions. Programs normally
+ * see only their own globals (see program-modules.ts), but some code reaches the real ones, for example via `new Function('return this')()`.
+ */
+function takeOverGlobals(): void {
+  const { setTimeout, setInterval, fetch } = globalThis;
+  const real = { setTimeout, setInterval, setImmediate, fetch };
+  for (const name of ['setTimeout', 'setInterval', 'setImmediate', 'fetch'] as const) {
+    const own = (...values: readonly unknown[]): unknown =>
+      Reflect.apply((current?.globals?.[name] ?? real[name]) as () => unknown, globalThis, values);
+    Object.defineProperty(globalThis, name, {
+      value: Object.setPrototypeOf(own, real[name]),
+      writable: true,
+      configurable: true,
+    });
+  }
+  for (const name of ['process', 'performance', 'crypto', 'MessageChannel', 'BroadcastChannel']) forwardGlobal(name);
+  // These methods of the real `process` would touch the real machine. Redirect calls from a simulated program to that program's own versions.
+  // `path.resolve` calls the real `process.cwd`.
+  for (const name of [
+    'getBuiltinModule',
+    'binding',
+    '_linkedBinding',
+    'dlopen',
+    'cwd',
+    'chdir',
+    'loadEnvFile',
+    'exit',
+    'reallyExit',
+    'abort',
+  ]) {
+    const onReal = Reflect.get(process, name) as () => unknown;
+    Reflect.set(process, name, (...values: readonly unknown[]): unknown => {
+      const own = current?.globals?.['process'] as Record<string, () => unknown> | undefined;
+      return Reflect.apply(own?.[name] ?? onReal, process, values);
+    });
+  }
+  for (const name of ['clearTimeout', 'clearInterval', 'clearImmediate'] as const) {
+    const clear = globalThis[name] as (timer: unknown) => void;
+    const own = (timer: { [stopTimer]?: () => void } | undefined): void => {
+      if (timer?.[stopTimer] === undefined) clear(timer);
+      else timer[stopTimer]();
+    };
+    Object.defineProperty(globalThis, name, { value: own, writable: true, configurable: true });
+  }
+  dispatch(performance, 'now', () => (current === null ? undefined : current.machine.clock.nowNs() / 1e6));
+  dispatch(AbortSignal, 'timeout', (delayMs) => current?.abortAfter(delayMs));
+  // A simulated program must never open a real connection. This could happen if a system's clients use a database driver that was loaded outside the
+  // simulation.
+  dispatch(Socket.prototype, 'connect', (given: unknown) => {
+    const [options] = Array.isArray(given) ? given : [given];
+    const port = Number((options as { readonly port?: unknown } | null)?.port ?? options);
+    // If the port is invalid, fall through to Node's implementation, which throws the usual error.
+    if (current === null || !(port >= 0 && port < 65_536)) return undefined;
+    throw new Error(
+      'a simulated program would reach the real network: give the path of the module that defines the system, so that its packages are loaded again',
+    );
+  });
+}
+
+/** Makes a global evaluate to the running program's version of it, except in code of the harness that continues in the program's turn. */
+function forwardGlobal(name: string): void {
+  let real: unknown = Reflect.get(globalThis, name);
+  const get = (): unknown =>
+    current?.globals != null && isUserCode(callStack(get, 1)[0]) ? current.globals[name] : real;
+  const set = (value: unknown): void => {
+    real = value;
+  };
+  Object.defineProperty(globalThis, name, { configurable: true, get, set });
+}
+
+/** Patches the clock, the randomness and the locale of a realm: the main one, or a context of `node:vm`. */
+export function takeOverRealm(realm: typeof globalThis): void {
+  // A context may have been given objects of the main realm, which are patched already.
+  const isOwn = (name: 'Date' | 'Math' | 'Intl' | 'Number' | 'String'): boolean =>
+    realm === globalThis || (realm[name] !== undefined && !(realm[name] instanceof Object));
+  if (isOwn('Math')) dispatch(realm.Math, 'random', () => current?.random.fraction());
+  if (!isOwn('Date')) return;
+  dispatch(realm.Date, 'now', () => current?.machine.clock.wallMs());
+  if (isOwn('Intl') && isOwn('Number') && isOwn('String')) takeOverLocale(realm, () => current);
+  Object.defineProperty(realm, 'Date', {
+    value: dateOf(realm.Date),
+    writable: true,
+    enumerable: false,
+    configurable: true,
+  });
+}
+
+/** Wraps a `Date` class so that it gets the current time from `Date.now`. Its instances are ordinary dates. */
+function dateOf(real: DateConstructor): DateConstructor {
+  const { now } = real;
+  const patched: DateConstructor = new Proxy(real, {
+    apply: () => new real(now()).toString(),
+    construct: (_, given, called) =>
+      Reflect.construct(real, given.length === 0 ? [now()] : given, called === patched ? real : called),
+  });
+  real.prototype.constructor = patched;
+  return patched;
+}
+
+/** Pauses virtual time while a program reads a `Blob`, because Node completes such reads in later event loop turns. */
+function takeOverBlobs(): void {
+  const { prototype } = Blob;
+  const { stream, arrayBuffer } = prototype;
+  const replace = (name: string, value: (this: Blob) => unknown): void =>
+    void Object.defineProperty(prototype, name, { value, writable: true, enumerable: true, configurable: true });
+  const wholeOf = (blob: Blob): Promise<ArrayBuffer> => {
+    const read = (): Promise<ArrayBuffer> => Reflect.apply(arrayBuffer, blob, []) as Promise<ArrayBuffer>;
+    return current === null ? read() : current.inThread(read);
+  };
+  replace('arrayBuffer', function () {
+    return wholeOf(this);
+  });
+  // Reimplement `text` and `bytes` rather than wrapping Node's versions. In some Node versions they call the patched `arrayBuffer`. That inner read
+  // would be queued behind the outer one that is waiting for it, causing a deadlock.
+  replace('text', async function () {
+    return new TextDecoder().decode(await wholeOf(this));
+  });
+  if ('bytes' in prototype) {
+    replace('bytes', async function () {
+      return new Uint8Array(await wholeOf(this));
+    });
+  }
+  replace('stream', function () {
+    const reader = current;
+    if (reader === null) return Reflect.apply(stream, this, []);
+    const pull = async (controller: ReadableByteStreamController): Promise<void> => {
+      const content = await reader.inThread(() => Reflect.apply(arrayBuffer, this, []) as Promise<ArrayBuffer>);
+      if (content.byteLength > 0) controller.enqueue(new Uint8Array(content));
+      controller.close();
+      (controller.byobRequest as unknown as ReadableStreamBYOBRequest | null)?.respond(0);
+    };
+    return new ReadableStream({ type: 'bytes', pull });
+  });
+}
+
+/**
+ * Express changes the prototype of each request and response. Up to Node 22, V8 then makes a new hidden class for every property that is added to
+ * them, so its inline caches miss in all of Node's HTTP code. Deleting a property other than the last one turns an object into a hash table, and
+ * hash tables share their hidden class. The object keeps its properties and their order. Runs of an Express service take a sixth less time this way.
+ * On Node 24 they would take a sixth more, so it is not done there.
+ */
+function speedUpHttpMessages(): void {
+  const real = Object.setPrototypeOf;
+  const spareKeys = [Symbol(), Symbol()];
+  Object.setPrototypeOf = function setPrototypeOf(object: unknown, prototype: object | null): unknown {
+    real(object, prototype);
+    if (current !== null && (object instanceof IncomingMessage || object instanceof OutgoingMessage)) {
+      for (const key of spareKeys) Reflect.set(object, key, null);
+      for (const key of spareKeys) Reflect.deleteProperty(object, key);
+    }
+    return object;
+  };
+}
+
+/**
+ * Makes the bare identifier `name` work after a simulated program sets `globalThis[name]`. A program's `globalThis` is its own object, but bare
+ * identifiers are looked up on the real one. This adds an accessor there that forwards to the running program's value.
+ */
+export function shareGlobal(name: string): void {
+  if (name in globalThis) return;
+  Object.defineProperty(globalThis, name, {
+    configurable: true,
+    get: () => {
+      const globals = current?.globals ?? {};
+      return Object.hasOwn(globals, name) ? globals[name] : undefined;
+    },
+    set: (value: unknown) => {
+      const property = { value, writable: true, enumerable: true, configurable: true };
+      Object.defineProperty(current?.globals ?? globalThis, name, property);
+    },
+  });
+}
+
+/**
+ * Patches a function to return the result of `own`. If `own` returns undefined, for example because no simulated program is running, the call falls
+ * through to the real function.
+ */
+function dispatch(owner: object, name: string, own: (given: number) => unknown): void {
+  const real = Reflect.get(owner, name) as () => unknown;
+  const value = function (this: unknown, ...given: [number]): unknown {
+    return own(...given) ?? Reflect.apply(real, this, given);
+  };
+  Object.defineProperty(owner, name, { value, writable: true, configurable: true });
+}

@@ -1,0 +1,164 @@
+import { Console } from 'node:console';
+import { shareGlobal } from './current.ts';
+import type { HostedProcess } from './hosted-process.ts';
+import type { HostedTimers } from './modules/timers.ts';
+import { refusedFunction } from './not-simulated.ts';
+import { setOwn } from './replaced-module.ts';
+
+/** The globals that are replaced for simulated programs. Each module's code is wrapped in a function that takes them as parameters. */
+export const globalNames = [
+  'process',
+  'global',
+  'globalThis',
+  'Date',
+  'Math',
+  'performance',
+  'console',
+  'crypto',
+  'setTimeout',
+  'clearTimeout',
+  'setInterval',
+  'clearInterval',
+  'setImmediate',
+  'clearImmediate',
+  'WebAssembly',
+  'MessageChannel',
+  'BroadcastChannel',
+  'fetch',
+  'Headers',
+  'Request',
+  'Response',
+  'FormData',
+  'WebSocket',
+  'EventSource',
+] as const;
+
+type GlobalName = (typeof globalNames)[number];
+
+/**
+ * The global classes that come from undici, the package that implements `fetch`, and the file that exports each. The classes that need no network
+ * are loaded without the rest, because some programs only probe them, as `pg` does at each start.
+ */
+const webClassFiles = {
+  Headers: 'lib/web/fetch/headers.js',
+  Response: 'lib/web/fetch/response.js',
+  FormData: 'lib/web/fetch/formdata.js',
+  Request: 'index.js',
+  WebSocket: 'index.js',
+  EventSource: 'index.js',
+} as const;
+
+export type HostedGlobals = { readonly [name in GlobalName]?: unknown } & {
+  readonly [name in 'setTimeout' | 'setInterval' | 'setImmediate']: (...values: never[]) => unknown;
+};
+
+interface Parts {
+  readonly process: NodeJS.Process;
+  readonly timers: HostedTimers;
+  readonly crypto: object;
+  /** Loads a file of undici, the package that Node uses to implement `fetch`. */
+  readonly undici: (file: string) => Record<string, unknown>;
+}
+
+export function hostedGlobals(hosted: HostedProcess, { process, timers, crypto, undici }: Parts): HostedGlobals {
+  const { promises: _, ...timerFunctions } = timers;
+  const own: Record<string, unknown> = Object.create(globalThis);
+  const shown = new Proxy(own, {
+    defineProperty: (target, name, property) => {
+      if (typeof name === 'string') shareGlobal(name);
+      return Reflect.defineProperty(target, name, property);
+    },
+  });
+  const web = (file: string): Record<string, unknown> => {
+    // If this global is set while undici loads, undici identifies itself as `node` in request headers.
+    Reflect.set(globalThis, '__UNDICI_IS_NODE__', true);
+    try {
+      return undici(file);
+    } finally {
+      Reflect.deleteProperty(globalThis, '__UNDICI_IS_NODE__');
+    }
+  };
+  const values = {
+    process,
+    global: shown,
+    globalThis: shown,
+    Date: new Proxy(Date, {
+      get: (target, key) => (key === 'now' ? hosted.machine.clock.wallMs : Reflect.get(target, key)),
+    }),
+    Math: Object.create(null, {
+      ...Object.getOwnPropertyDescriptors(Math),
+      random: { value: () => hosted.random.fraction(), writable: true, configurable: true },
+    }),
+    performance: performanceOf(hosted),
+    console: Object.assign(new Console({ stdout: process.stdout, stderr: process.stderr }), { Console }),
+    crypto,
+    ...timerFunctions,
+    WebAssembly: immediateWebAssembly(),
+    MessageChannel: refusedFunction('MessageChannel'),
+    BroadcastChannel: refusedFunction('BroadcastChannel'),
+    fetch: (...given: readonly unknown[]) => Reflect.apply(web('index.js')['fetch'] as () => unknown, undefined, given),
+  };
+  for (const [name, value] of Object.entries(values)) setOwn(own, name, value);
+  for (const [name, file] of Object.entries(webClassFiles))
+    setOwn(
+      own,
+      name,
+      loadedLater(() => web(file)[name] as Constructor),
+    );
+  // undici stores its settings in these globals, so each program needs its own copies.
+  for (const name of ['undici.globalDispatcher.1', 'undici.globalDispatcher.2', 'undici.globalOrigin.1'])
+    setOwn(own, Symbol.for(name), undefined);
+  return own as unknown as HostedGlobals;
+}
+
+type Constructor = new (...values: readonly unknown[]) => object;
+
+/** Returns a proxy for a class that calls `load` only when the class is used. This saves loading it for the many programs that never use it. */
+function loadedLater(load: () => Constructor): Constructor {
+  // The proxy must return the loaded class's `prototype`. A proxy cannot override a read-only property of its target, and a class's `prototype` is
+  // read-only, so the target is a plain function.
+  function placeholder(): void {}
+  const later: Constructor = new Proxy(placeholder as unknown as Constructor, {
+    construct: (_, given, called) => Reflect.construct(load(), given, called === later ? load() : called),
+    get: (_, key) => Reflect.get(load(), key),
+    has: (_, key) => Reflect.has(load(), key),
+  });
+  return later;
+}
+
+function performanceOf({ machine: { clock } }: HostedProcess): object {
+  const originMs = clock.wallMs() - clock.nowNs() / 1e6;
+  const nothing = { value: () => undefined };
+  return Object.create(performance, {
+    now: { value: () => clock.nowNs() / 1e6 },
+    timeOrigin: { value: originMs },
+    mark: nothing,
+    measure: nothing,
+    clearMarks: nothing,
+    clearMeasures: nothing,
+    markResourceTiming: nothing,
+    eventLoopUtilization: { value: () => ({ idle: 0, active: 0, utilization: 0 }) },
+    toJSON: { value: () => ({ timeOrigin: originMs }) },
+  });
+}
+
+/**
+ * Creates a `WebAssembly` object that compiles synchronously, so the result always arrives at the same virtual time. Node's version compiles on
+ * background threads.
+ */
+function immediateWebAssembly(): object {
+  const real = (globalThis as unknown as { readonly WebAssembly: Readonly<Record<'Module' | 'Instance', Constructor>> })
+    .WebAssembly;
+  const { Module, Instance } = real;
+  return Object.create(null, {
+    ...Object.getOwnPropertyDescriptors(real),
+    compile: { value: async (bytes: Uint8Array) => new Module(bytes) },
+    instantiate: {
+      value: async (source: object, imports: object) => {
+        if (source instanceof Module) return new Instance(source, imports);
+        const module = new Module(source);
+        return { module, instance: new Instance(module, imports) };
+      },
+    },
+  });
+}

@@ -1,0 +1,115 @@
+import { AsyncResource } from 'node:async_hooks';
+import dns from 'node:dns';
+import { isIP } from 'node:net';
+import { promisify } from 'node:util';
+import type { HostedProcess } from '../hosted-process.ts';
+import { type ModuleExports, replacedModule } from '../replaced-module.ts';
+import { systemError } from '../system-error.ts';
+
+/** The duration of a DNS query, in milliseconds of virtual time. */
+const answerMs = 0.02;
+
+type Done = (error: Error | null, ...answer: readonly unknown[]) => void;
+
+export interface LookupOptions {
+  readonly all?: boolean;
+}
+
+export type Lookup = (name: string, options: LookupOptions, done: Done) => void;
+
+/**
+ * The `node:dns` functions that always fail with `ENODATA`, because simulated hosts have only A records. Each maps to the query name that Node shows
+ * in the error message.
+ */
+const otherRecords = {
+  resolve6: 'queryAaaa',
+  resolveCaa: 'queryCaa',
+  resolveCname: 'queryCname',
+  resolveMx: 'queryMx',
+  resolveNaptr: 'queryNaptr',
+  resolveNs: 'queryNs',
+  resolvePtr: 'queryPtr',
+  resolveSoa: 'querySoa',
+  resolveSrv: 'querySrv',
+  resolveTxt: 'queryTxt',
+  resolveAny: 'queryAny',
+  reverse: 'getHostByAddr',
+} as const;
+
+/** A version of `node:dns` that resolves only the simulation's host names. */
+export function hostedDns(hosted: HostedProcess): ModuleExports & { readonly lookup: Lookup } {
+  const find = (name: string): string | undefined => {
+    if (name === 'localhost' || name === '') return '127.0.0.1';
+    return isIP(name) === 0 ? hosted.addresses.addressOf(name) : name;
+  };
+
+  function lookup(name: string, ...rest: readonly unknown[]): object {
+    // If the callback is missing, call Node's `lookup` so that it throws the usual error.
+    if (typeof rest.at(-1) !== 'function') dns.lookup(name, undefined as never);
+    const done = AsyncResource.bind(rest.at(-1) as Done);
+    const { all = false } = (typeof rest[0] === 'object' && rest[0] !== null ? rest[0] : {}) as LookupOptions;
+    hosted.later(isIP(name) === 0 ? answerMs : 0, () => {
+      const address = find(name);
+      if (address === undefined) {
+        hosted.print(`Not simulated: ${name} is no host of this simulation\n`);
+        done(systemError('ENOTFOUND', 'getaddrinfo', { hostname: name }));
+      } else if (all) done(null, [{ address, family: isIP(address) }]);
+      else done(null, address, isIP(address));
+    });
+    return {};
+  }
+  const lookupPromise = (name: string, options: LookupOptions = {}): Promise<unknown> =>
+    new Promise((resolve, reject) => {
+      lookup(name, options, (error: Error | null, address: unknown, family: unknown) => {
+        if (error === null) resolve(options.all === true ? address : { address, family });
+        else reject(error);
+      });
+    });
+  Object.defineProperty(lookup, promisify.custom, { value: lookupPromise });
+
+  const resolve4 = (name: string, ...rest: readonly unknown[]): void => {
+    const done = AsyncResource.bind(rest.at(-1) as Done);
+    const withTtl = (rest[0] as { readonly ttl?: boolean }).ttl === true;
+    hosted.later(answerMs, () => {
+      const address = find(name);
+      if (address === undefined) done(systemError('ENOTFOUND', 'queryA', { hostname: name }));
+      else done(null, [withTtl ? { address, ttl: 60 } : address]);
+    });
+  };
+  const nothing =
+    (call: string) =>
+    (name: string, ...rest: readonly unknown[]): void => {
+      const done = AsyncResource.bind(rest.at(-1) as Done);
+      hosted.later(answerMs, () => done(systemError('ENODATA', call, { hostname: name })));
+    };
+  const resolve = (name: string, ...rest: readonly unknown[]): void => {
+    const type = typeof rest[0] === 'string' ? rest[0] : 'A';
+    (type === 'A' ? resolve4 : nothing(`query${type}`))(name, ...rest.slice(-1));
+  };
+  const others = Object.fromEntries(Object.entries(otherRecords).map(([name, call]) => [name, nothing(call)]));
+  const calls = { resolve4, resolve, ...others };
+  const promises = Object.fromEntries(Object.entries(calls).map(([name, call]) => [name, promisify(call)]));
+  const servers = { setServers: () => undefined, getServers: () => [] };
+  return Object.assign(
+    replacedModule(dns, {
+      ...calls,
+      ...servers,
+      Resolver: resolverWith(calls),
+      promises: { ...promises, ...servers, lookup: lookupPromise, Resolver: resolverWith(promises) },
+    }),
+    { lookup },
+  );
+}
+
+function resolverWith(calls: object): new () => object {
+  class Resolver {
+    setServers(): void {}
+    getServers(): readonly string[] {
+      return [];
+    }
+    cancel(): void {}
+    setLocalAddress(): void {}
+  }
+  Object.assign(Resolver.prototype, calls);
+  return Resolver;
+}

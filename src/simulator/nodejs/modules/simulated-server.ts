@@ -1,0 +1,113 @@
+import type { Server } from 'node:net';
+import { nextTick } from 'node:process';
+import { adoptingClass } from '../callable-class.ts';
+import type { HostedNet } from './net.ts';
+import type { HostedServer } from './net-server.ts';
+import type { HostedSocket } from './net-socket.ts';
+
+export type ServerClass<Made extends Server> = new (...given: readonly unknown[]) => Made;
+
+/** Options that a server applies to each of its connections. */
+interface ConnectionOptions {
+  readonly allowHalfOpen?: boolean;
+  readonly highWaterMark?: number;
+}
+
+/**
+ * Creates a variant of a Node server class that listens on the simulated network. Each simulated socket is handed to Node's own code through the
+ * `connection` event. `defaults` holds the default connection options.
+ */
+export function simulatedServer<Made extends Server>(
+  Real: ServerClass<Made>,
+  net: HostedNet,
+  defaults: ConnectionOptions = {},
+): ServerClass<Made> {
+  class SimulatedServer extends adoptingClass(Real as ServerClass<Server>) {
+    readonly #options: ConnectionOptions;
+    #inner: HostedServer | null = null;
+    #isClosing = false;
+
+    constructor(...given: readonly unknown[]) {
+      super(...given);
+      this.#options = { ...defaults, ...optionsIn<ConnectionOptions>(given) };
+      // Remove Node's own `listening` listener, because it would use real timers to check for slow requests.
+      this.removeAllListeners('listening');
+    }
+
+    override listen(...given: readonly unknown[]): this {
+      const done = given.at(-1);
+      if (typeof done === 'function') this.once('listening', done as () => void);
+      const { allowHalfOpen, highWaterMark } = this.#options;
+      const inner = net.createServer({ allowHalfOpen, highWaterMark });
+      this.#inner = inner;
+      inner.maxConnections = this.maxConnections;
+      inner.on('connection', (socket: HostedSocket) => this.emit('connection', socket));
+      inner.on('error', (error) => this.emit('error', error));
+      inner.on('listening', () => this.emit('listening'));
+      inner.listen(...(typeof done === 'function' ? given.slice(0, -1) : given));
+      return this;
+    }
+
+    override close(done?: (error?: Error) => void): this {
+      const inner = this.#inner;
+      if (inner?.listening !== true) return super.close(done) ?? this;
+      if (done !== undefined) this.once('close', done);
+      this.#isClosing = true;
+      // Call Node's `close` only to shut down idle connections. It also emits `close` on the next tick, while other connections may still be open, so
+      // `emit` below suppresses that event.
+      super.close();
+      inner.close(() => {
+        this.#isClosing = false;
+        this.emit('close');
+      });
+      return this;
+    }
+
+    override emit(name: string | symbol, ...values: readonly unknown[]): boolean {
+      // Suppress the premature `close` event from Node's base class. The inner simulated server does the listening, so the base class knows of no
+      // connections to wait for. `close` is emitted again once the inner server has closed.
+      if (name === 'close' && this.#isClosing) return false;
+      return Reflect.apply(super.emit, this, [name, ...values]);
+    }
+
+    override address(): ReturnType<Server['address']> {
+      return this.#inner?.address() ?? null;
+    }
+
+    override getConnections(done: (error: Error | null, count: number) => void): this {
+      if (this.#inner === null) nextTick(done, null, 0);
+      else this.#inner.getConnections(done);
+      return this;
+    }
+
+    override ref(): this {
+      this.#inner?.ref();
+      return this;
+    }
+
+    override unref(): this {
+      this.#inner?.unref();
+      return this;
+    }
+
+    get isListening(): boolean {
+      return this.#inner?.listening ?? false;
+    }
+  }
+  Object.defineProperty(SimulatedServer.prototype, 'listening', {
+    configurable: true,
+    get(this: SimulatedServer) {
+      return this.isListening;
+    },
+  });
+  return SimulatedServer as unknown as ServerClass<Made>;
+}
+
+/** Finds the options object among a Node function's arguments. Its position varies, and it may be absent. */
+export function optionsIn<Options extends object>(given: readonly unknown[]): Partial<Options> {
+  return (given.find((value) => typeof value === 'object' && value !== null) ?? {}) as Partial<Options>;
+}
+
+export function listenerIn<Listener>(given: readonly unknown[]): Listener | undefined {
+  return given.find((value) => typeof value === 'function') as Listener | undefined;
+}

@@ -1,0 +1,33 @@
+import { UsageError } from '../../base/errors.ts';
+import type { FileSystem } from '../../base/ports/file-system.ts';
+
+/** The variables that Node.js or the C library reads when a process starts. A simulated program shares its process, so they could have no effect. */
+const startupVariables =
+  /^(NODE_(OPTIONS|PATH|DEBUG|EXTRA_CA_CERTS|ICU_DATA|PRESERVE_SYMLINKS|USE_ENV_PROXY|USE_SYSTEM_CA|V8_COVERAGE)|UV_THREADPOOL_SIZE|LD_PRELOAD|OPENSSL_CONF|SSL_CERT_(FILE|DIR))$/;
+
+/** Throws a UsageError if a simulation cannot honour one of a program's environment variables. */
+export function requireSimulatedEnvironment(node: string, environment: Readonly<Record<string, string>>): void {
+  for (const [name, value] of Object.entries(environment)) {
+    if (!startupVariables.test(name) || value === '') continue;
+    const instead = name === 'NODE_OPTIONS' ? 'Import preloaded modules at the top of the program' : 'Leave it out';
+    throw new UsageError('not-simulated', `environment of ${node}: a simulation cannot honour ${name}=${value}`, {
+      remedy: `${instead}, or use --backend docker.`,
+    });
+  }
+}
+
+/**
+ * Puts a definition's `files` on a node's disk, unless an earlier start has done so. `folder` is the program's package, which Docker has at /app.
+ * Throws a UsageError for a file in either place, because modules are loaded from the real package and would not see it.
+ */
+export function provideFiles(disk: FileSystem, files: Readonly<Record<string, string>>, folder: string): void {
+  for (const [path, text] of Object.entries(files)) {
+    if ([folder, '/app'].some((each) => path.startsWith(`${each}/`))) {
+      throw new UsageError('not-simulated', `files: a simulation cannot add ${path} to the program's package`, {
+        remedy: 'Put the file elsewhere, such as in /etc, or use --backend docker.',
+      });
+    }
+    const bytes = new TextEncoder().encode(text);
+    disk.provide(path, { kind: 'file', size: () => bytes.length, read: () => bytes.slice() });
+  }
+}

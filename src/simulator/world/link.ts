@@ -1,0 +1,167 @@
+import { assert } from '../../base/assert.ts';
+import { type CombinedCondition, combined, type LinkCondition, type LinkTraffic } from '../../base/ports/conditions.ts';
+import type { Random } from '../../base/random.ts';
+import { drawDelayNs } from './delays.ts';
+
+const queueLimitNs = 500e6;
+/**
+ * The possible upper bounds on a reordered message's delay, in nanoseconds. Each message picks a bound at random, then a delay up to that bound. The
+ * largest bound lets a message arrive after a whole Raft election.
+ */
+const lateMaxNs = [100e6, 100e6, 100e6, 5e9] as const;
+const duplicateMaxNs = 10e6;
+/**
+ * The maximum delay of an out-of-order TCP segment, in nanoseconds. Longer delays are not simulated, because a real sender would have retransmitted
+ * the segment by then.
+ */
+const segmentLateMaxNs = 200e6;
+
+/** One direction of a link between two hosts. */
+export class VirtualLink {
+  readonly from: string;
+  readonly to: string;
+  /** The number of `cut` calls without a matching `heal`. The link is up when this is 0. */
+  cuts = 0;
+  /** The combined conditions of a degraded link. Null if the link is not degraded. */
+  degradation: Degradation | null = null;
+  readonly traffic = {
+    sent: 0,
+    dropped: 0,
+    messages: 0,
+    lost: 0,
+    duplicated: 0,
+    reordered: 0,
+    delayed: 0,
+    delayedNs: 0,
+    lostAnswers: 0,
+  } satisfies LinkTraffic;
+  /** The ports on `to` that `from` has connected to. */
+  readonly ports = new Set<number>();
+  /** The time at which a bandwidth-limited link will have finished sending everything queued so far. */
+  queueEndNs = 0;
+  readonly #conditions = new Map<string, LinkCondition>();
+  /** This link's random number generator. Each link has its own, so traffic on one link does not perturb another link's random sequence. */
+  readonly random: Random;
+
+  constructor(from: string, to: string, random: Random) {
+    this.from = from;
+    this.to = to;
+    this.random = random;
+  }
+
+  degrade(fault: string, condition: LinkCondition): void {
+    assert(!this.#conditions.has(fault), () => `a fault degrades a link once: ${fault}, ${this.from} to ${this.to}`);
+    assertMeaningful(condition);
+    this.#conditions.set(fault, condition);
+    this.#combine();
+  }
+
+  restore(fault: string): void {
+    const there = this.#conditions.delete(fault);
+    assert(there, () => `only what degrades a link can be undone: ${fault}, ${this.from} to ${this.to}`);
+    this.#combine();
+  }
+
+  #combine(): void {
+    const conditions = [...this.#conditions.values()];
+    if (conditions.every((condition) => condition.bandwidthBytesPerS === undefined)) this.queueEndNs = 0;
+    this.degradation = conditions.length === 0 ? null : new Degradation(conditions, this);
+  }
+}
+
+/** The delays that a degraded link adds to a message and to its duplicate. */
+interface Fate {
+  /** The extra delay that lets other messages overtake this one; 0 if the message is on time. */
+  readonly lateNs: number;
+  /** The time between the message and its duplicate; 0 if there is none. */
+  readonly againNs: number;
+}
+
+/** Decides what a degraded link does to each message. */
+export class Degradation {
+  readonly #condition: CombinedCondition;
+  readonly #link: VirtualLink;
+
+  constructor(conditions: readonly LinkCondition[], link: VirtualLink) {
+    this.#condition = combined(conditions);
+    this.#link = link;
+  }
+
+  /** Adds a transmission to the bandwidth queue. Returns the delay that the link's conditions add to the network latency. */
+  extraDelayNs(nowNs: number, byteCount: number): number {
+    let extraNs = this.#queueNs(nowNs, byteCount);
+    for (const delays of this.#condition.delays) extraNs += drawDelayNs(delays, this.#link.random);
+    if (extraNs > 0) {
+      this.#link.traffic.delayed += 1;
+      this.#link.traffic.delayedNs += extraNs;
+    }
+    return extraNs;
+  }
+
+  /** Picks random delays for a message and its duplicate. Returns null if the message is lost. */
+  fate(nowNs: number): Fate | null {
+    const { traffic } = this.#link;
+    traffic.messages += 1;
+    if (this.#link.queueEndNs - nowNs > queueLimitNs || this.#draw(this.#condition.lossRatio)) {
+      traffic.sent += 1;
+      traffic.lost += 1;
+      return null;
+    }
+    const againNs = this.#draw(this.#condition.duplicateRatio) ? this.#link.random.integer(1, duplicateMaxNs) : 0;
+    if (againNs > 0) traffic.duplicated += 1;
+    return { lateNs: this.#draw(this.#condition.reorderRatio) ? this.#lateNs() : 0, againNs };
+  }
+
+  /**
+   * Decides what a degraded link does to a TCP segment. Returns null if the segment is lost, its extra delay in nanoseconds if it is reordered, and 0
+   * otherwise.
+   *
+   * A duplicate is counted in the statistics but not delivered, because TCP would discard it. A bandwidth limit never causes a loss, because TCP
+   * senders slow down instead.
+   */
+  segmentLateNs(): number | null {
+    const { traffic } = this.#link;
+    traffic.messages += 1;
+    if (this.#draw(this.#condition.lossRatio)) {
+      traffic.sent += 1;
+      traffic.lost += 1;
+      return null;
+    }
+    if (this.#draw(this.#condition.duplicateRatio)) traffic.duplicated += 1;
+    if (!this.#draw(this.#condition.reorderRatio)) return 0;
+    traffic.reordered += 1;
+    return Math.min(segmentLateMaxNs, this.#lateNs());
+  }
+
+  /** Decides whether the server's next response is lost. Losing the response also breaks the connection. */
+  losesAnswer(): boolean {
+    if (!this.#draw(this.#condition.lostAnswerRatio)) return false;
+    this.#link.traffic.lostAnswers += 1;
+    return true;
+  }
+
+  #lateNs(): number {
+    const { random } = this.#link;
+    return random.integer(1, random.pick(lateMaxNs));
+  }
+
+  #queueNs(nowNs: number, byteCount: number): number {
+    const { bandwidthBytesPerS } = this.#condition;
+    if (bandwidthBytesPerS === Infinity) return 0;
+    const link = this.#link;
+    link.queueEndNs = Math.max(nowNs, link.queueEndNs) + Math.ceil((byteCount * 1e9) / bandwidthBytesPerS);
+    return link.queueEndNs - nowNs;
+  }
+
+  #draw(ratio: number): boolean {
+    return ratio > 0 && this.#link.random.fraction() < ratio;
+  }
+}
+
+function assertMeaningful({ bandwidthBytesPerS, ...condition }: LinkCondition): void {
+  const { lossRatio, duplicateRatio, reorderRatio, lostAnswerRatio } = condition;
+  for (const ratio of [lossRatio, duplicateRatio, reorderRatio, lostAnswerRatio]) {
+    assert(ratio === undefined || (ratio >= 0 && ratio <= 1), () => `a share is from 0 to 1, not ${ratio}`);
+  }
+  assert(bandwidthBytesPerS === undefined || bandwidthBytesPerS > 0, 'a bandwidth of nothing is a cut');
+}

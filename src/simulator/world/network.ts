@@ -1,0 +1,363 @@
+import { assert } from '../../base/assert.ts';
+import { ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
+import { entryOf } from '../../base/multimap.ts';
+import type { Delays, LinkCondition, LinkTraffic } from '../../base/ports/conditions.ts';
+import { type Address, type Connection, formatAddress, type Listener, type Network } from '../../base/ports/network.ts';
+import type { Sockets } from '../../base/ports/sockets.ts';
+import type { Random } from '../../base/random.ts';
+import type { VirtualClock } from './clock.ts';
+import { Endpoint, lostTransmission, Pipe, type PipeEnd, type TransmissionKind, type Wire } from './connection.ts';
+import { drawDelayNs } from './delays.ts';
+import { invariant } from './invariant.ts';
+import { VirtualLink } from './link.ts';
+import type { VirtualProcess } from './process.ts';
+import { SocketTable } from './sockets.ts';
+
+/** Virtual hosts and the connections between them, modelled on TCP. All random choices derive from a single seed. */
+export interface MemoryNetwork {
+  /** Returns the `Network` for a process on the named host. The first call creates the host. */
+  host(name: string, process?: VirtualProcess): Network;
+  /** Returns the `Sockets` for a process on a host. */
+  sockets(host: string, process: VirtualProcess): Sockets;
+  /** Whether a process on the host accepts connections from other hosts at this port of its `Sockets`. */
+  acceptsSockets(host: string, port: number): boolean;
+  /** Replaces a host's address. A host's initial address is its name. Methods such as `cut` always identify hosts by name. */
+  readdress(host: string, address: string): void;
+  /** Cuts the link from `from` to `to`. Each cut needs its own `heal`. */
+  cut(from: string, to: string): void;
+  /** Undoes one cut. Connections resume at their next retransmission, not immediately. */
+  heal(from: string, to: string): void;
+  /**
+   * Applies `condition` (delay, loss and so on) to a link until `restore` is called with the same `fault` name. Several conditions can be active at
+   * once. Messages already in flight are not affected.
+   *
+   * On connections opened through the `Network` interface, the data of each `write` is treated like a datagram: it can be lost, duplicated or
+   * reordered as a whole. Connection setup and teardown are exempt, and delays and bandwidth limits alone preserve order. `Network` normally promises
+   * an ordered, reliable stream, so use this only between programs that tolerate the violation, such as the Raft library's peers. Do not use it for
+   * client calls.
+   *
+   * On connections opened through the `Sockets` interface, the same conditions only cause delays, because lost data is retransmitted as in TCP.
+   */
+  degrade(fault: string, from: string, to: string, condition: LinkCondition): void;
+  restore(fault: string, from: string, to: string): void;
+  /** Returns the transmission counters for the link from `from` to `to`. */
+  traffic(from: string, to: string): LinkTraffic;
+  /** The ports on `to` that `from` has tried to connect to so far. */
+  portsUsed(from: string, to: string): readonly number[];
+  /** Kills all processes on the host. Peers see their connections close. */
+  crash(host: string): void;
+  /**
+   * Cuts power to the host. Peers are not notified, and everything sent to the host is lost until `powerOn`. After that, the host responds to old
+   * connections with a reset.
+   */
+  powerLoss(host: string): void;
+  /** Powers the host on. Does nothing if it is already on. */
+  powerOn(host: string): void;
+}
+
+export interface MemoryNetworkOptions {
+  /** The latency of one transmission. */
+  readonly latency?: Delays;
+  /** Overrides `latency` for each transmission on a link that is not cut. Returns the delay in nanoseconds, or `lostTransmission`. */
+  readonly decide?: (link: VirtualLink, kind: TransmissionKind, byteCount: number) => number;
+  /** How often a received chunk is split in two: 16 means one chunk in 16, and 0 means never. */
+  readonly splitOneIn?: number;
+  /** The connection timeout in milliseconds. An attempt that goes unanswered for this long fails with ETIMEDOUT. */
+  readonly connectTimeoutMs?: number;
+  /** The maximum interval between retransmissions, in milliseconds. */
+  readonly retransmitMaxMs?: number;
+  /** How long sent data may go unacknowledged before the connection fails with ETIMEDOUT, in milliseconds. */
+  readonly giveUpMs?: number;
+}
+
+/** Linux defaults, with LAN latency. */
+const defaults = {
+  latency: { kind: 'uniform', minNs: 50_000, maxNs: 500_000 },
+  splitOneIn: 16,
+  connectTimeoutMs: 127_000,
+  retransmitMaxMs: 120_000,
+  giveUpMs: 924_600,
+} satisfies MemoryNetworkOptions;
+const retransmitFirstNs = 200e6;
+const connectAgainFirstNs = 1e9;
+/** The latency between two sockets on the same host, in nanoseconds. It is constant, so simultaneous writes arrive simultaneously. */
+const loopbackNs = 5_000;
+const firstFreePort = 49_152;
+const lastPort = 65_535;
+
+interface Host {
+  powered: boolean;
+  readonly listeners: Map<number, HostListener<Endpoint>>;
+  readonly endpoints: Set<Endpoint>;
+  nextFreePort: number;
+  readonly sockets: SocketTable;
+}
+
+/** A listener for either `Network` connections or sockets. */
+interface HostListener<End> {
+  /** Creates the server end of a connection. */
+  answer(out: Pipe, client: End): End;
+}
+
+interface ClientEnd extends PipeEnd {
+  opened(server: this): void;
+  leave(end: boolean): void;
+}
+
+/** The destination of a connection, and the links in both directions. */
+interface Route {
+  readonly address: Address;
+  readonly there: VirtualLink;
+  readonly back: VirtualLink;
+  /** The host at the address. Undefined if there is none. */
+  readonly target: Host | undefined;
+  /** Whether the address still belongs to the same host as when the connection was initiated. */
+  readonly holds: () => boolean;
+}
+
+export function memoryNetwork(clock: VirtualClock, random: Random, options: MemoryNetworkOptions = {}): MemoryNetwork {
+  const settings = { ...defaults, ...options };
+  const hosts = new Map<string, Host>();
+  const links = new Map<string, Map<string, VirtualLink>>();
+  /**
+   * Address changes made by `readdress`. Maps a newly assigned address to its host's name, and an abandoned address to null. Any address not listed
+   * here is simply a host's name.
+   */
+  const readdressed = new Map<string, string | null>();
+
+  const decide =
+    options.decide ?? (({ random }, kind) => (kind === 'acknowledge' ? 0 : drawDelayNs(settings.latency, random)));
+
+  /** Decides when a transmission arrives. All transmissions pass through here. */
+  const transmit = (link: VirtualLink, kind: TransmissionKind, byteCount: number): number => {
+    const { traffic, degradation } = link;
+    if (!isPowered(link.from)) return lostTransmission;
+    traffic.sent += 1;
+    const delayNs = link.cuts > 0 ? lostTransmission : decide(link, kind, byteCount);
+    if (delayNs === lostTransmission) traffic.dropped += 1;
+    // Acknowledgements are modelled as instantaneous, so they are exempt from the delays that faults add.
+    if (degradation === null || delayNs === lostTransmission || kind === 'acknowledge') return delayNs;
+    return delayNs + degradation.extraDelayNs(clock.nowNs(), byteCount);
+  };
+
+  const isPowered = (name: string): boolean => hosts.get(name)?.powered !== false;
+  const wire: Wire = {
+    nowNs: clock.nowNs,
+    schedule: clock.schedule,
+    transmit,
+    isPowered,
+    splitAt: (byteCount) => {
+      const splits = settings.splitOneIn > 0 && byteCount > 1 && random.integer(1, settings.splitOneIn) === 1;
+      return splits ? random.integer(1, byteCount - 1) : 0;
+    },
+    retransmitFirstNs: retransmitFirstNs,
+    retransmitMaxNs: settings.retransmitMaxMs * 1e6,
+    giveUpNs: settings.giveUpMs * 1e6,
+    repairsLosses: false,
+  };
+  /**
+   * The network as seen by `Sockets` connections. Unlike on `Network` connections, data dropped by a packet-loss fault is retransmitted. Traffic
+   * within one host is never affected by network faults.
+   */
+  const socketWire: Wire = {
+    ...wire,
+    repairsLosses: true,
+    transmit: (link, kind, byteCount) => {
+      const { degradation } = link;
+      if (link.from === link.to) return kind === 'acknowledge' || kind === 'establish' ? 0 : loopbackNs;
+      const isSpared = degradation === null || link.cuts > 0 || kind === 'acknowledge';
+      const lateNs = isSpared ? 0 : degradation.segmentLateNs();
+      const delayNs = lateNs === null ? lostTransmission : transmit(link, kind, byteCount);
+      return lateNs === null || delayNs === lostTransmission ? lostTransmission : delayNs + lateNs;
+    },
+  };
+
+  const linkOf = (from: string, to: string): VirtualLink => {
+    const ofSender = entryOf(links, from, () => new Map<string, VirtualLink>());
+    return entryOf(ofSender, to, () => new VirtualLink(from, to, random.fork(`link ${from} ${to}`)));
+  };
+  const hostAt = (address: string): string | null => {
+    const found = readdressed.get(address);
+    return found === undefined ? address : found;
+  };
+  const hostOf = (name: string): Host =>
+    entryOf(hosts, name, () => ({
+      powered: true,
+      listeners: new Map(),
+      endpoints: new Set(),
+      nextFreePort: firstFreePort,
+      sockets: new SocketTable(name),
+    }));
+
+  /** Removes a host's listeners and connections. If `end` is true, the peers are notified, as they would be by the kernel when a process dies. */
+  const halt = (name: string, end: boolean): void => {
+    const host = hostOf(name);
+    host.listeners.clear();
+    host.sockets.halt(end);
+    for (const endpoint of [...host.endpoints]) endpoint.leave(end);
+  };
+
+  /** The route from the host `name` to an address. `to` is the host at this address, or null if there is none. */
+  const routeFrom = (name: string, address: Address, to: string | null): Route => ({
+    address,
+    there: linkOf(name, to ?? address.host),
+    back: linkOf(to ?? address.host, name),
+    target: to === null ? undefined : hosts.get(to),
+    holds: () => to === name || hostAt(address.host) === to,
+  });
+  const connectTimeoutNs = settings.connectTimeoutMs * 1e6;
+
+  const portOf = (name: string, process: VirtualProcess): Network => {
+    const host = hostOf(name);
+    return {
+      listen: (address, accept, done) => {
+        if (!process.alive) return;
+        const outcome = bind(host, name, process, address, accept);
+        clock.schedule(0, () => process.deliver(() => done(outcome)));
+      },
+      connect: (address, events) => {
+        const route = routeFrom(name, address, hostAt(address.host));
+        const client = new Endpoint(new Pipe(wire, route.there, route.back), process, [host.endpoints], null);
+        client.observe(events);
+        // A dead process cannot open connections, so close its endpoint immediately.
+        if (!process.alive) client.leave(false);
+        openConnection(wire, route, client, route.target?.listeners, connectTimeoutNs);
+        return client;
+      },
+    };
+  };
+
+  const socketsOf = (name: string, process: VirtualProcess): Sockets => {
+    const { sockets } = hostOf(name);
+    return {
+      listen: (port, accept, reach = 'everywhere') => sockets.listen(port, process, accept, reach),
+      connect: (address, events) => {
+        // A host can reach itself by name even after its address has changed, unless another host has taken that address.
+        const route = routeFrom(name, address, hostAt(address.host) ?? (address.host === name ? name : null));
+        const pipe = new Pipe(socketWire, route.there, route.back);
+        const client = sockets.client(pipe, process, { host: route.there.to, port: address.port });
+        client.observe(events);
+        if (!process.alive) client.leave(false);
+        const table = route.target?.sockets;
+        const listeners = route.there.to === name ? table?.listeners : table?.publicListeners;
+        openConnection(socketWire, route, client, listeners, connectTimeoutNs);
+        return client;
+      },
+    };
+  };
+
+  return {
+    host: (name, process) => portOf(name, process ?? clock.startProcess(name).process),
+    sockets: socketsOf,
+    acceptsSockets: (host, port) => hostOf(host).sockets.publicListeners.has(port),
+    readdress: (name, address) => {
+      assert(!hosts.has(hostAt(address) ?? ''), () => `an address leads to one host: ${address}`);
+      const [former = name] = [...readdressed].find(([, host]) => host === name) ?? [];
+      readdressed.set(former, null);
+      readdressed.set(address, name);
+    },
+    cut: (from, to) => {
+      linkOf(from, to).cuts += 1;
+    },
+    heal: (from, to) => {
+      const link = linkOf(from, to);
+      assert(link.cuts > 0, () => `only a link that is cut can be healed: ${from} to ${to}`);
+      link.cuts -= 1;
+    },
+    degrade: (fault, from, to, condition) => linkOf(from, to).degrade(fault, condition),
+    restore: (fault, from, to) => linkOf(from, to).restore(fault),
+    traffic: (from, to) => ({ ...linkOf(from, to).traffic }),
+    portsUsed: (from, to) => [...linkOf(from, to).ports],
+    crash: (name) => halt(name, true),
+    powerLoss: (name) => {
+      halt(name, false);
+      hostOf(name).powered = false;
+    },
+    powerOn: (name) => {
+      hostOf(name).powered = true;
+    },
+  };
+}
+
+function bind(
+  host: Host,
+  name: string,
+  process: VirtualProcess,
+  address: Address,
+  accept: (connection: Connection) => void,
+): Outcome<Listener> {
+  const fail = (code: string, reason: string): Outcome<Listener> =>
+    failure(new ChaosError(code, `listen on ${formatAddress(address)} at ${name}: ${reason}`));
+  if (address.host !== name && address.host !== '0.0.0.0') return fail('EADDRNOTAVAIL', 'not an address of the host');
+  const port = address.port === 0 ? host.nextFreePort++ : address.port;
+  invariant(port <= lastPort, 'a host does not run out of ports');
+  if (host.listeners.has(port)) return fail('EADDRINUSE', 'the port is in use');
+  const accepted = new Set<Endpoint>();
+  const members = [host.endpoints, accepted];
+  const listener = { answer: (out: Pipe) => new Endpoint(out, process, members, accept) };
+  host.listeners.set(port, listener);
+  const close = (): void => {
+    if (host.listeners.get(port) === listener) host.listeners.delete(port);
+    for (const endpoint of [...accepted]) endpoint.close();
+  };
+  return success({ address: { host: address.host, port }, close });
+}
+
+/** Opens a connection with a TCP-style three-way handshake. Unanswered attempts are retried after 1 s, 2 s, 4 s and so on. */
+function openConnection<End extends ClientEnd>(
+  wire: Wire,
+  route: Route,
+  client: End,
+  listeners: ReadonlyMap<number, HostListener<End>> | undefined,
+  timeoutNs: number,
+): void {
+  const giveUpAtNs = wire.nowNs() + timeoutNs;
+  route.there.ports.add(route.address.port);
+  let againNs = connectAgainFirstNs;
+
+  const fail = (code: string, reason: string): void => {
+    const error = new ChaosError(code, `connect to ${formatAddress(route.address)}: ${reason}`);
+    client.process.deliver(() => client.break(error));
+  };
+  const ask = (): void => {
+    if (client.state !== 'connecting') return;
+    if (wire.nowNs() >= giveUpAtNs) {
+      fail('ETIMEDOUT', 'no answer');
+      return;
+    }
+    if (!route.holds()) {
+      fail('EHOSTUNREACH', 'the host has moved');
+      return;
+    }
+    const delayNs = wire.transmit(route.there, 'connect', 0);
+    if (delayNs === lostTransmission) askAgain();
+    else wire.schedule(delayNs, asked);
+  };
+  const askAgain = (): void => {
+    wire.schedule(Math.max(0, Math.min(againNs, giveUpAtNs - wire.nowNs())), ask);
+    againNs *= 2;
+  };
+  const asked = (): void => {
+    const listener = listeners?.get(route.address.port);
+    const answers = wire.isPowered(route.there.to) && route.holds();
+    const delayNs = answers
+      ? wire.transmit(route.back, listener === undefined ? 'reset' : 'accept', 0)
+      : lostTransmission;
+    if (delayNs === lostTransmission) askAgain();
+    else wire.schedule(delayNs, () => answered(listener));
+  };
+  const answered = (listener: HostListener<End> | undefined): void => {
+    if (client.state !== 'connecting') return;
+    if (listener === undefined) fail('ECONNREFUSED', 'nothing listens there');
+    else {
+      const server = listener.answer(new Pipe(wire, route.back, route.there), client);
+      // The listener may have gone away while its handshake reply was in flight, for example because the process died. If so, close the server end,
+      // so that the client's next segment is answered with a reset.
+      if (listeners?.get(route.address.port) !== listener) server.leave(false);
+      client.opened(server);
+    }
+  };
+
+  if (listeners === undefined) wire.schedule(0, () => fail('ENOTFOUND', 'no such host'));
+  else ask();
+}

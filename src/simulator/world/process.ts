@@ -1,0 +1,123 @@
+import { assert } from '../../base/assert.ts';
+import type { Enter } from '../../base/ports/event-loop.ts';
+import { WorldError } from './invariant.ts';
+
+/** The clock operations that a process depends on. */
+interface Schedule {
+  nowNs(): number;
+  schedule(delayNs: number, action: () => void): void;
+  /**
+   * Calls `entry` in the next turn of Node's event loop, before any other event. `entry` returns a function to call at the end of that turn, or
+   * null.
+   */
+  soon(entry: () => (() => void) | null): void;
+}
+
+/**
+ * A process on a virtual host. All its timer, disk and connection events arrive through `deliver`. Events are queued in order while the process is
+ * paused, and dropped once it is dead.
+ */
+export class VirtualProcess {
+  readonly name: string;
+  readonly #clock: Schedule;
+  readonly #uncaught: ((error: unknown) => void) | null;
+  /**
+   * The wrapper through which each event runs if the process is unaware of virtual time, as an ordinary Node.js program is. Null for all other
+   * processes, whose events are called directly.
+   */
+  enter: Enter | null = null;
+  /** The functions to call when the process is killed. */
+  readonly whenEnded: (() => void)[] = [];
+  #state: 'running' | 'paused' | 'resuming' | 'dead' = 'running';
+  #held: (() => void)[] = [];
+  /** The time at which the process's latest blocking call, such as a synchronous disk read, completes. */
+  #waitsUntilNs = 0;
+
+  /** `uncaught` handles errors thrown by the process's code and must kill the process. If it is null, such an error aborts the whole simulation. */
+  constructor(name: string, clock: Schedule, uncaught: ((error: unknown) => void) | null) {
+    this.name = name;
+    this.#clock = clock;
+    this.#uncaught = uncaught;
+  }
+
+  get alive(): boolean {
+    return this.#state !== 'dead';
+  }
+
+  /**
+   * The current simulation time for this process, without clock skew. A blocking call returns instantly but adds its duration to this value, so it
+   * can be ahead of the simulation's clock.
+   */
+  get nowNs(): number {
+    return Math.max(this.#clock.nowNs(), this.#waitsUntilNs);
+  }
+
+  /** Simulates a blocking call. The running code continues immediately, but the process's next event is deferred until `durationNs` has elapsed. */
+  wait(durationNs: number): void {
+    this.#waitsUntilNs = this.nowNs + durationNs;
+    if (this.#state !== 'running') return;
+    this.#state = 'resuming';
+    this.#clock.schedule(0, () => this.#deliverNextHeld());
+  }
+
+  deliver(action: () => void): void {
+    if (this.#state === 'running') this.#call(action);
+    else if (this.#state !== 'dead') this.#held.push(action);
+  }
+
+  /** Delivers a clock event to the process. While the process is paused, the event is queued and can still be cancelled. */
+  deliverEvent(event: { readonly action: (() => void) | null }): void {
+    if (this.#state !== 'running') this.deliver(() => event.action?.());
+    else if (event.action !== null) this.#call(event.action);
+  }
+
+  /** Pauses the process, like SIGSTOP. Virtual time keeps advancing. */
+  pause(): void {
+    assert(this.#state !== 'dead', 'only a live process can be paused');
+    this.#state = 'paused';
+  }
+
+  /** Resumes a paused process, like SIGCONT. Queued events are delivered one at a time, ahead of newer ones. */
+  resume(): void {
+    if (this.#state !== 'paused') return;
+    this.#state = 'resuming';
+    this.#clock.schedule(0, () => this.#deliverNextHeld());
+  }
+
+  /** Kills the process immediately, like SIGKILL. */
+  kill(): void {
+    this.#state = 'dead';
+    this.#held = [];
+    for (const ended of this.whenEnded.splice(0)) ended();
+  }
+
+  #deliverNextHeld(): void {
+    if (this.#state !== 'resuming') return;
+    const waitNs = this.nowNs - this.#clock.nowNs();
+    if (waitNs > 0) {
+      this.#clock.schedule(waitNs, () => this.#deliverNextHeld());
+      return;
+    }
+    const next = this.#held.shift();
+    if (next === undefined) this.#state = 'running';
+    else {
+      this.#clock.schedule(0, () => this.#deliverNextHeld());
+      this.#call(next);
+    }
+  }
+
+  #call(action: () => void): void {
+    const { enter } = this;
+    if (enter !== null) {
+      this.#clock.soon(() => (this.alive ? enter(action) : null));
+      return;
+    }
+    try {
+      action();
+    } catch (error) {
+      if (this.#uncaught === null || error instanceof WorldError) throw error;
+      // Ignore the error if the process had already exited when it threw.
+      if (this.alive) this.#uncaught(error);
+    }
+  }
+}

@@ -1,0 +1,120 @@
+import { type Deadline, sleep } from '../../base/ports/clock.ts';
+import { checkTotalOrder } from '../../checker/total-order.ts';
+import type { BroadcastValue, DeliveriesValue } from '../../history/operation.ts';
+import type { Completion, Invocation } from '../../system/tested-node.ts';
+import type { BroadcastClient } from '../../system/typed-clients.ts';
+import { mix } from '../generators.ts';
+import { kinds, resultOf } from '../results.ts';
+import type { Perform, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
+
+/** Broadcasts unique messages through all nodes, and repeatedly reads which messages each node has delivered. */
+export const broadcast: Workload<BroadcastClient> = {
+  name: 'broadcast',
+  summary: 'broadcasts unique messages and reads what every node delivers; judged by the total order of the deliveries',
+  start: (context) => new BroadcastRun(context),
+  operations: {
+    broadcast: async (client, message: string) => ({
+      message,
+      position: resultOf('broadcast', await client.broadcast(message), kinds.number),
+    }),
+    deliveries: async (client, { from }: { readonly from: number }, { node }) => {
+      const { boot, messages } = await client.deliveries(from);
+      return { node, boot, from, messages };
+    },
+  },
+  checkers: { 'total-order': checkTotalOrder },
+};
+
+const finalReadPauseMs = 100;
+
+/**
+ * The position at which the next read of a node's deliveries starts. It resets to 1 after a restart, to check that the node redelivers the same
+ * messages.
+ */
+interface ReadCursor {
+  boot: number;
+  next: number;
+}
+
+class BroadcastRun implements WorkloadRun {
+  readonly next = mix([1, ({ node }) => this.#read(node, false)], [9, ({ node }) => this.probe(node)]);
+  readonly #context: WorkloadContext;
+  readonly #cursors = new Map<string, ReadCursor>();
+  #messages = 0;
+  /**
+   * The highest position among the marker messages (probes) that are broadcast at the end of the run. A node has caught up once it has delivered this
+   * position. Null if no probe has been acknowledged.
+   */
+  #probed: number | null = null;
+
+  constructor(context: WorkloadContext) {
+    this.#context = context;
+  }
+
+  probe(node: string): Invocation {
+    this.#messages++;
+    return { f: 'broadcast', value: `${node}-${this.#messages}` };
+  }
+
+  completed({ f }: Invocation, { type, value }: Completion): void {
+    if (f === 'deliveries' && type === 'ok') this.#advance(value as DeliveriesValue);
+  }
+
+  /**
+   * Reads each node's remaining deliveries at the end of the run.
+   *
+   * It first broadcasts a marker message (a probe) through each node. The last probe is ordered after all acknowledged messages, so a node that has
+   * delivered it must have delivered them too. Each node is then read until it has delivered that probe.
+   *
+   * Only the reads after that point are marked as final. The checker reports a message as lost if it is still missing at a final read.
+   */
+  async settle(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<void> {
+    for (;;) {
+      for (const node of nodes) {
+        const { type, value } = await perform(node, this.probe(node));
+        if (type === 'ok') this.#probed = Math.max(this.#probed ?? 0, (value as BroadcastValue).position);
+      }
+      if (this.#probed !== null || deadline.isOver()) break;
+      // Without this pause, nodes that refuse immediately would receive thousands of requests per second.
+      await sleep(this.#context.clock, finalReadPauseMs);
+    }
+    await Promise.all(nodes.map((node) => this.#readToEnd(node, perform, deadline)));
+  }
+
+  async #readToEnd(node: string, perform: Perform, deadline: Deadline): Promise<void> {
+    const probed = this.#probed;
+    for (;;) {
+      const before = this.#cursor(node).next;
+      const hasAll = probed !== null && before > probed;
+      const { type, value } = await perform(node, this.#read(node, hasAll));
+      const isEmpty = type === 'ok' && (value as DeliveriesValue).messages.length === 0;
+      // Without a successful probe, there is no way to tell when a node has delivered everything, so treat an empty read as the end.
+      if ((isEmpty && (hasAll || probed === null)) || deadline.isOver()) return;
+      if (this.#cursor(node).next === before) await sleep(this.#context.clock, finalReadPauseMs);
+    }
+  }
+
+  #read(node: string, final: boolean): Invocation {
+    const from = this.#cursor(node).next;
+    return { f: 'deliveries', value: final ? { from, final: true } : { from } };
+  }
+
+  #advance(read: DeliveriesValue): void {
+    const cursor = this.#cursor(read.node);
+    if (read.boot > cursor.boot) {
+      // The node has restarted. Reread its deliveries from position 1, so that the checker can compare them with the earlier ones.
+      cursor.next = cursor.boot === 0 ? read.from + read.messages.length : 1;
+      cursor.boot = read.boot;
+    } else if (read.boot === cursor.boot && read.from <= cursor.next) {
+      cursor.next = Math.max(cursor.next, read.from + read.messages.length);
+    }
+  }
+
+  #cursor(node: string): ReadCursor {
+    const known = this.#cursors.get(node);
+    if (known !== undefined) return known;
+    const cursor = { boot: 0, next: 1 };
+    this.#cursors.set(node, cursor);
+    return cursor;
+  }
+}

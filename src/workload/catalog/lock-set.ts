@@ -1,0 +1,78 @@
+import { present } from '../../base/assert.ts';
+import { entryOf } from '../../base/multimap.ts';
+import type { CheckerResult } from '../../checker/verdict.ts';
+import { counted, Findings } from '../../checker/verdict.ts';
+import type { Operation } from '../../history/operation.ts';
+import type { LockClient } from '../../system/typed-clients.ts';
+import type { Workload } from '../workload.ts';
+import { holdMs, LockRun, lock, lockOptions, withoutGone } from './lock.ts';
+
+/**
+ * Jepsen's lock-set workload. While holding a lock, each owner reads a set and writes it back with one more element. If two owners held the lock at
+ * once, an element would be lost.
+ *
+ * The set is never actually stored, so any lock service can be tested. Instead, the checker treats each successful `acquire` as a read of the set,
+ * and each `release` as the write.
+ */
+export const lockSet: Workload<LockClient> = {
+  name: 'lock-set',
+  summary:
+    'changes sets under locks that are at times held for longer than a lease; judged by whether a change is lost',
+  client: 'lock',
+  options: lockOptions,
+  start: (context) => new LockRun(context, holdMsOf),
+  operations: lock.operations,
+  checkers: { ...lock.checkers, 'lost-updates': (history) => checkLostUpdates(withoutGone(history)) },
+};
+
+/**
+ * Every fourth acquisition holds its lock for a long time, cycling through these durations in milliseconds. The longest exceeds most services'
+ * leases, so that a lease can expire while the lock is still in use.
+ */
+const longHoldsMs = [1000, 3000, 7000, 15_000];
+
+function holdMsOf(acquired: number): number {
+  return acquired % 4 === 0 ? present(longHoldsMs[(acquired / 4) % 4], 'a time') : holdMs;
+}
+
+/**
+ * The state of a lock-protected set. `writes` lists all writes so far. `reads` records how many writes had happened when each owner read the set. Any
+ * later writes are lost when that owner writes the set back.
+ */
+interface GuardedSet {
+  readonly writes: Operation[];
+  readonly reads: Map<unknown, { readonly operation: Operation; readonly writes: number }>;
+}
+
+function checkLostUpdates(history: readonly Operation[]): CheckerResult {
+  const sets = new Map<Operation['key'], GuardedSet>();
+  const findings = new Findings();
+  let updates = 0;
+  for (const operation of history) {
+    const { type, f, key, value } = operation;
+    const { writes, reads } = entryOf(sets, key, () => ({ writes: [], reads: new Map() }));
+    if (f === 'acquire' && type === 'ok') reads.set(value, { operation, writes: writes.length });
+    const read = f === 'release' && type === 'invoke' ? reads.get(value) : undefined;
+    if (read === undefined) continue;
+    for (const lost of writes.slice(read.writes)) {
+      findings.add('lost-update', () => ({
+        sentence:
+          `${value} read the set of ${key} at ${seconds(read.operation)} and wrote it back at ${seconds(operation)}: ` +
+          `the element that ${lost.value} had written at ${seconds(lost)} is lost.`,
+        operations: [read.operation.index, lost.index, operation.index],
+      }));
+    }
+    writes.push(operation);
+    reads.delete(value);
+    updates++;
+  }
+  return findings.verdict({ updates }, () =>
+    updates === 0
+      ? ['unknown', 'no client got a lock']
+      : [true, `none of ${counted(updates, 'update')} under locks was lost`],
+  );
+}
+
+function seconds({ time = 0 }: Operation): string {
+  return `${(time / 1e9).toFixed(1)} s`;
+}
