@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { nowMs } from '../../src/base/ports/clock.ts';
 import { Raft, type RaftPorts } from '../../src/raft/index.ts';
+import type { Event, Step } from '../../src/raft/protocol/events.ts';
+import { step } from '../../src/raft/protocol/step.ts';
 import { type MemoryWorld, memoryWorld } from '../../src/simulator/world/world.ts';
 
 const ids = ['n1', 'n2', 'n3'];
@@ -104,3 +106,55 @@ it('a cluster whose leaders are cut off early elects the next one without extra 
   }
   expect(Math.max(...longestMs)).toBeLessThan(3000);
 });
+
+it.each([1, 2, 3])(
+  'a backed-off candidate wins promptly if its delayed AppendEntries arrives just before its vote request (seed %i)',
+  async (seed) => {
+    const world = memoryWorld(seed);
+    let phase: 'healthy' | 'failing' | 'healed' = 'healthy';
+    let delayed: Extract<Event, { type: 'receive' }> | null = null;
+    let ignoredAtMs = 0;
+    // While elections are failing, only the former leader's pre-votes succeed, so its term and its backoff grow.
+    const faultyStep: Step = (state, event) => {
+      if (event.type !== 'receive' || phase === 'healthy') return step(state, event);
+      const { message } = event;
+      if (phase === 'failing') {
+        if (message.kind === 'append-entries') delayed ??= event;
+        const isDelivered = message.kind === 'request-prevote' || (message.kind === 'prevote' && message.granted);
+        return isDelivered ? step(state, event) : { state, effects: [] };
+      }
+      // A rejected pre-vote would tell the follower the new term, and it would then reject the delayed message.
+      if (message.kind === 'prevote' && !message.granted) return { state, effects: [] };
+      if (message.kind !== 'request-vote' || delayed === null) return step(state, event);
+      const first = step(state, { ...delayed, nowMs: event.nowMs });
+      delayed = null;
+      ignoredAtMs = nowMs(world.clock);
+      const second = step(first.state, event);
+      return { state: second.state, effects: [...first.effects, ...second.effects] };
+    };
+    const peers = { n1: 'n1:7000', n2: 'n2:7000' };
+    const rafts = Object.keys(peers).map(
+      (self) => new Raft({ peers, self, path: 'data', seed }, { ...world.host(self).start(), step: faultyStep }),
+    );
+    const leader = () => rafts.find((raft) => raft.status().role === 'leader');
+    const until = async (isDone: () => boolean) => {
+      while (!isDone()) await sleep(world, 10);
+    };
+    const work = async () => {
+      await Promise.all(rafts.map((raft) => raft.start()));
+      await rafts[0]?.read(5000);
+      await sleep(world, 200);
+      phase = 'failing';
+      await until(() => delayed !== null);
+      // The follower never gets this entry, so it cannot win an election.
+      await expect(leader()?.broadcast(Uint8Array.of(1), 1000)).rejects.toThrow();
+      await until(() => Math.max(...termsOf(rafts)) >= 6);
+      await sleep(world, 10);
+      phase = 'healed';
+      await until(() => leader() !== undefined);
+      expect(delayed).toBeNull();
+      expect(nowMs(world.clock) - ignoredAtMs).toBeLessThan(1000);
+    };
+    await world.clock.drive(work());
+  },
+);

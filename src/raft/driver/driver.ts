@@ -324,7 +324,14 @@ export class RaftDriver {
 
   #setTimer(name: TimerName): void {
     const state = present(this.#state, 'the node has started');
-    this.#timers.set(name, name === 'election' ? this.#backoff?.factor(state) : 1);
+    const factor = this.#backoff?.factor(state) ?? 1;
+    if (name === 'election') this.#timers.set(name, factor);
+    if (state.role.name !== 'candidate') {
+      if (name === 'heartbeat') this.#timers.set(name);
+    } else if (factor > 1) {
+      // Without backoff, the next election replaces a vote request that was dropped. With it, that would take up to 16 election timeouts.
+      this.#timers.setVoteResend();
+    }
   }
 
   #keepPeers(state: State): void {

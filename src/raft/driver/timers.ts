@@ -47,6 +47,12 @@ export class Timers {
     this.#start(name, factor * this.#drawMs(name));
   }
 
+  /** Starts the heartbeat timer of a candidate, which resends its vote requests once per maximum election timeout. */
+  setVoteResend(): void {
+    this.cancel('heartbeat');
+    this.#start('heartbeat', this.#timing.electionTimeoutMs[1]);
+  }
+
   cancel(name: TimerName): void {
     this.#running[name]?.cancel();
     this.#running[name] = null;

@@ -78,6 +78,18 @@ export function becomeCandidate(context: StepContext, transfer: boolean): void {
   }
 }
 
+/**
+ * Handles a candidate's heartbeat timeout: resends the vote request to the nodes that have not granted it (section 5.1). A node drops the request if
+ * it has just heard from a leader, even if that was a delayed message from a leader that has since stepped down.
+ */
+export function resendVoteRequests(context: StepContext, votes: readonly NodeId[]): void {
+  const { state } = context;
+  context.effect({ type: 'set-timer', timer: 'heartbeat' });
+  for (const peer of electorate(state).filter((id) => !votes.includes(id))) {
+    context.sendWhenDurable(peer, { kind: 'request-vote', term: state.term, transfer: false, ...lastEntry(state) });
+  }
+}
+
 /** A node grants one vote per term, to the first candidate whose log is at least as up-to-date as its own. */
 export function onRequestVote(context: StepContext, from: NodeId, request: MessageOf<'request-vote'>): void {
   const { state } = context;

@@ -10,8 +10,9 @@ import {
   onRequestPreVote,
   onRequestVote,
   onVote,
+  resendVoteRequests,
 } from './election.ts';
-import type { Effect, Event, Step, Transition } from './events.ts';
+import type { Effect, Event, Step, TimerName, Transition } from './events.ts';
 import { onAppendEntries, onCommit } from './follower.ts';
 import type { Message, NodeId } from './messages.ts';
 import { onForwardRead, onRead, onReadIndex } from './reads.ts';
@@ -45,9 +46,7 @@ function handle(context: StepContext, event: Event): void {
       onMessage(context, event.from, event.message);
       break;
     case 'timeout':
-      if (event.timer === 'heartbeat') onHeartbeatTimeout(context);
-      else if (context.state.role.name === 'leader') onLeaderTimeout(context);
-      else onElectionTimeout(context);
+      onTimeout(context, event.timer);
       break;
     case 'request':
       onRequests(context, event.asked);
@@ -78,6 +77,15 @@ function handle(context: StepContext, event: Event): void {
     default:
       unreachable(event);
   }
+}
+
+function onTimeout(context: StepContext, timer: TimerName): void {
+  const { role } = context.state;
+  if (timer === 'heartbeat') {
+    if (role.name === 'candidate') resendVoteRequests(context, role.votes);
+    else onHeartbeatTimeout(context);
+  } else if (role.name === 'leader') onLeaderTimeout(context);
+  else onElectionTimeout(context);
 }
 
 /** Builds a node's startup state from its durable state. */
