@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { ChaosError } from '../../src/base/errors.ts';
-import { promised } from '../../src/base/ports/clock.ts';
-import type { ApiResponse } from '../../src/base/ports/network.ts';
-import { seededRandom } from '../../src/base/random.ts';
-import { lostTransmission } from '../../src/simulator/world/connection.ts';
-import { type MemoryWorldOptions, memoryWorld } from '../../src/simulator/world/world.ts';
-import { testNetwork } from './conformance/network.ts';
+import type { ChaosError } from '../../../src/base/errors.ts';
+import { promised } from '../../../src/base/ports/clock.ts';
+import type { ApiResponse } from '../../../src/base/ports/network.ts';
+import { seededRandom } from '../../../src/base/random.ts';
+import { lostTransmission } from '../../../src/simulator/world/connection.ts';
+import { type MemoryWorldOptions, memoryWorld } from '../../../src/simulator/world/world.ts';
+import { testNetwork } from '../../base/conformance/network.ts';
 
 const SEED = 11;
 const SECOND = 1e9;

@@ -1,8 +1,8 @@
 import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { runHosted, withProgramFiles } from '../support/hosted-world.ts';
-import { isLong } from '../support/long.ts';
+import { runHosted, withProgramFiles } from '../../support/hosted-world.ts';
+import { isLong } from '../../support/long.ts';
 
 const remedy = /is not simulated \(called at .*main\.js:1:\d+\).* node-sqlite3-wasm/;
 

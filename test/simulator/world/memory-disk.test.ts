@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { DiskFate } from '../../src/simulator/world/disk.ts';
-import { sectorBytes } from '../../src/simulator/world/file-tree.ts';
-import { isLong } from '../support/long.ts';
+import type { DiskFate } from '../../../src/simulator/world/disk.ts';
+import { sectorBytes } from '../../../src/simulator/world/file-tree.ts';
+import { isLong } from '../../support/long.ts';
 import { bytesOf, codeOf, filled, machine, outcomes, SEEDS, textOf } from './disk-machine.ts';
 
 describe('a power loss', () => {

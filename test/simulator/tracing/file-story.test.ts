@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { FileStory } from '../../src/simulator/tracing/file-story.ts';
-import { type HostedRun, runHosted, withProgramFiles } from '../support/hosted-world.ts';
+import { FileStory } from '../../../src/simulator/tracing/file-story.ts';
+import { type HostedRun, runHosted, withProgramFiles } from '../../support/hosted-world.ts';
 
 /** Returns the story of a program's file operations. Each step begins with its weight, and the anomaly is about `k7`. */
 async function storyOf(code: string, run: HostedRun = {}): Promise<readonly string[]> {

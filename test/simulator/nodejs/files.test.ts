@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { DiskImpairment } from '../../src/base/ports/conditions.ts';
-import { hostedMachine, runHosted, withProgramFiles } from '../support/hosted-world.ts';
-import { isLong } from '../support/long.ts';
+import type { DiskImpairment } from '../../../src/base/ports/conditions.ts';
+import { hostedMachine, runHosted, withProgramFiles } from '../../support/hosted-world.ts';
+import { isLong } from '../../support/long.ts';
 
 type FileOperation = readonly [form: string, name: string, ...given: unknown[]];
 const runnerFile = join(import.meta.dirname, 'random-file-operations.cjs');

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { Delays } from '../../src/base/ports/conditions.ts';
-import { seededRandom } from '../../src/base/random.ts';
-import { drawDelayNs } from '../../src/simulator/world/delays.ts';
+import type { Delays } from '../../../src/base/ports/conditions.ts';
+import { seededRandom } from '../../../src/base/random.ts';
+import { drawDelayNs } from '../../../src/simulator/world/delays.ts';
 
 const COUNT = 50_000;
 const SEEDS = [1, 2, 3];

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { runHosted, withProgramFiles } from '../support/hosted-world.ts';
+import { runHosted, withProgramFiles } from '../../support/hosted-world.ts';
 
 const server = `
 import { createServer } from 'node:http';

@@ -1,9 +1,9 @@
-import { virtualClock } from '../../src/simulator/world/clock.ts';
-import { memoryWorld } from '../../src/simulator/world/world.ts';
-import { clockConformance } from './conformance/clock.ts';
-import { diskConformance } from './conformance/disk.ts';
-import { networkConformance } from './conformance/network.ts';
-import { requestsConformance } from './conformance/requests.ts';
+import { virtualClock } from '../../../src/simulator/world/clock.ts';
+import { memoryWorld } from '../../../src/simulator/world/world.ts';
+import { clockConformance } from '../../base/conformance/clock.ts';
+import { diskConformance } from '../../base/conformance/disk.ts';
+import { networkConformance } from '../../base/conformance/network.ts';
+import { requestsConformance } from '../../base/conformance/requests.ts';
 
 const SEED = 7;
 const dispose = (): void => {};

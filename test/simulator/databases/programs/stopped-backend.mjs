@@ -1,5 +1,5 @@
 // Starts an installed server, stops one of its backends, prints the data directory, and waits to be killed.
-import { PostgresInstance } from '../../../dist/simulator/databases/postgres/installed/instance.js';
+import { PostgresInstance } from '../../../../dist/simulator/databases/postgres/installed/instance.js';
 
 const instance = await PostgresInstance.create({ database: 'postgres', user: 'postgres', sql: '' });
 await instance.restart({});

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { sleep } from '../../src/base/ports/clock.ts';
-import { virtualClock } from '../../src/simulator/world/clock.ts';
+import { sleep } from '../../../src/base/ports/clock.ts';
+import { virtualClock } from '../../../src/simulator/world/clock.ts';
 
 const MS = 1e6;
 

@@ -1,13 +1,13 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { completeOptions } from '../../src/controller/options.ts';
-import { simulateRun } from '../../src/controller/simulation.ts';
-import { preparedSystem } from '../../src/controller/user-module.ts';
-import { postgres } from '../../src/simulator/databases/postgres.ts';
-import type { SystemDefinition } from '../../src/system/definition.ts';
-import { withProgramFiles } from '../support/hosted-world.ts';
-import { isLong } from '../support/long.ts';
-import { besidePostgres } from '../support/postgres-world.ts';
+import { completeOptions } from '../../../src/controller/options.ts';
+import { simulateRun } from '../../../src/controller/simulation.ts';
+import { preparedSystem } from '../../../src/controller/user-module.ts';
+import { postgres } from '../../../src/simulator/databases/postgres.ts';
+import type { SystemDefinition } from '../../../src/system/definition.ts';
+import { withProgramFiles } from '../../support/hosted-world.ts';
+import { isLong } from '../../support/long.ts';
+import { besidePostgres } from '../../support/postgres-world.ts';
 
 const clients = join(import.meta.dirname, 'programs/clients.mjs');
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { HostTime } from '../../src/simulator/world/host-time.ts';
-import { memoryWorld } from '../../src/simulator/world/world.ts';
+import { HostTime } from '../../../src/simulator/world/host-time.ts';
+import { memoryWorld } from '../../../src/simulator/world/world.ts';
 
 const MS = 1e6;
 

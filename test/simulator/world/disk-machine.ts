@@ -1,11 +1,11 @@
-import type { ChaosError } from '../../src/base/errors.ts';
-import { promised } from '../../src/base/ports/clock.ts';
-import type { DirectoryLock, DiskFile } from '../../src/base/ports/disk.ts';
-import { seededRandom } from '../../src/base/random.ts';
-import { virtualClock } from '../../src/simulator/world/clock.ts';
-import { type DiskFate, memoryDisk } from '../../src/simulator/world/disk.ts';
-import type { DiskOperation } from '../../src/simulator/world/file-calls.ts';
-import { isLong } from '../support/long.ts';
+import type { ChaosError } from '../../../src/base/errors.ts';
+import { promised } from '../../../src/base/ports/clock.ts';
+import type { DirectoryLock, DiskFile } from '../../../src/base/ports/disk.ts';
+import { seededRandom } from '../../../src/base/random.ts';
+import { virtualClock } from '../../../src/simulator/world/clock.ts';
+import { type DiskFate, memoryDisk } from '../../../src/simulator/world/disk.ts';
+import type { DiskOperation } from '../../../src/simulator/world/file-calls.ts';
+import { isLong } from '../../support/long.ts';
 
 export const SEEDS = Array.from({ length: isLong ? 200 : 100 }, (_, i) => i + 1);
 

@@ -2,12 +2,12 @@ import { connect, createServer, type Socket as NodeSocket } from 'node:net';
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { ChaosError } from '../../src/base/errors.ts';
-import type { Address } from '../../src/base/ports/network.ts';
-import type { Socket, SocketEvents } from '../../src/base/ports/sockets.ts';
-import { seededRandom } from '../../src/base/random.ts';
-import { type MemoryWorldOptions, memoryWorld } from '../../src/simulator/world/world.ts';
-import { isLong } from '../support/long.ts';
+import type { ChaosError } from '../../../src/base/errors.ts';
+import type { Address } from '../../../src/base/ports/network.ts';
+import type { Socket, SocketEvents } from '../../../src/base/ports/sockets.ts';
+import { seededRandom } from '../../../src/base/random.ts';
+import { type MemoryWorldOptions, memoryWorld } from '../../../src/simulator/world/world.ts';
+import { isLong } from '../../support/long.ts';
 
 // A failing run prints its seed and the shrunk script; `RAFT_CHAOS_TEST_SEED` runs it again.
 const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? Date.now() % 2 ** 31);

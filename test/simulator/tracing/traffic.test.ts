@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { errorMessage, int32, message } from '../../src/simulator/tracing/postgres-messages.ts';
-import { TrafficReader } from '../../src/simulator/tracing/traffic.ts';
+import { errorMessage, int32, message } from '../../../src/simulator/tracing/postgres-messages.ts';
+import { TrafficReader } from '../../../src/simulator/tracing/traffic.ts';
 
 const stream = [
   'POST /orders HTTP/1.1\r\nHost: n2\r\nContent-Length: 10\r\n\r\n{"item":3}',

@@ -4,14 +4,14 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { describe, expect, it } from 'vitest';
-import { completeOptions } from '../../src/controller/options.ts';
-import { simulateRun } from '../../src/controller/simulation.ts';
-import { loadSystem } from '../../src/controller/user-module.ts';
-import { findPrograms } from '../../src/simulator/databases/postgres/installed/programs.ts';
-import { virtualSql } from '../../src/simulator/databases/postgres/installed/virtual-sql.ts';
-import { isLong } from '../support/long.ts';
-import { needsPostgres } from '../support/needs.ts';
-import { besidePostgres } from '../support/postgres-world.ts';
+import { completeOptions } from '../../../src/controller/options.ts';
+import { simulateRun } from '../../../src/controller/simulation.ts';
+import { loadSystem } from '../../../src/controller/user-module.ts';
+import { findPrograms } from '../../../src/simulator/databases/postgres/installed/programs.ts';
+import { virtualSql } from '../../../src/simulator/databases/postgres/installed/virtual-sql.ts';
+import { isLong } from '../../support/long.ts';
+import { needsPostgres } from '../../support/needs.ts';
+import { besidePostgres } from '../../support/postgres-world.ts';
 
 const programAt = (name: string): string => join(import.meta.dirname, 'programs', name);
 
@@ -82,7 +82,7 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
   });
 
   it.runIf(isLong)('finds the counts that the example loses, and none with FOR UPDATE', async () => {
-    const system = await loadSystem(join(import.meta.dirname, '../../examples/counts.ts'));
+    const system = await loadSystem(join(import.meta.dirname, '../../../examples/counts.ts'));
     const run = (read: string) => {
       const load = { timeLimitMs: 3000, rate: 60, linkLatencyUs: [5000, 10_000] } as const;
       const given = { backend: 'sim', system, systemOptions: { read }, nemeses: ['kill:nodes=db'], ...load } as const;

@@ -3,10 +3,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { entryOf } from '../../src/base/multimap.ts';
-import { seededRandom } from '../../src/base/random.ts';
-import { Program } from '../../src/simulator/nodejs/program.ts';
-import { memoryWorld } from '../../src/simulator/world/world.ts';
+import { entryOf } from '../../../src/base/multimap.ts';
+import { seededRandom } from '../../../src/base/random.ts';
+import { Program } from '../../../src/simulator/nodejs/program.ts';
+import { memoryWorld } from '../../../src/simulator/world/world.ts';
 
 /**
  * Small programs that run on Node itself and in a simulation, and must say the same. Each exported function is one. Those of most files run one

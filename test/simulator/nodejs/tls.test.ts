@@ -5,9 +5,9 @@ import { setImmediate as turn } from 'node:timers/promises';
 import tls from 'node:tls';
 import { setFlagsFromString } from 'node:v8';
 import { describe, expect, it } from 'vitest';
-import { makeAuthority } from '../support/certificates.ts';
-import { runHosted, withProgramFiles } from '../support/hosted-world.ts';
-import { needsOpenssl } from '../support/needs.ts';
+import { makeAuthority } from '../../support/certificates.ts';
+import { runHosted, withProgramFiles } from '../../support/hosted-world.ts';
+import { needsOpenssl } from '../../support/needs.ts';
 
 const { certificate, key, authority } = needsOpenssl()
   ? makeAuthority().member('server')

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { LinkCondition } from '../../src/base/ports/conditions.ts';
-import type { MemoryNetworkOptions } from '../../src/simulator/world/network.ts';
-import { memoryWorld } from '../../src/simulator/world/world.ts';
-import { testNetwork } from './conformance/network.ts';
+import type { LinkCondition } from '../../../src/base/ports/conditions.ts';
+import type { MemoryNetworkOptions } from '../../../src/simulator/world/network.ts';
+import { memoryWorld } from '../../../src/simulator/world/world.ts';
+import { testNetwork } from '../../base/conformance/network.ts';
 
 const SECOND = 1e9;
 const MS = 1e6;

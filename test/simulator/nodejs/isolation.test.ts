@@ -1,9 +1,9 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { run, runHere } from '../cli/command-line.ts';
-import { isLong } from '../support/long.ts';
-import { moduleOf, serverOf, withService } from '../support/tiny-service.ts';
+import { run, runHere } from '../../cli/command-line.ts';
+import { isLong } from '../../support/long.ts';
+import { moduleOf, serverOf, withService } from '../../support/tiny-service.ts';
 
 const stored = (folder: string, file: string): string => readFileSync(join(folder, 'runs/latest', file), 'utf8');
 
