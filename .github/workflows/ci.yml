@@ -17,6 +17,6 @@ jobs:
         with: { persist-credentials: false }
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with: { node-version: "${{ matrix.node }}", package-manager-cache: false }
-      # As root, for it installs packages. The histories of other people's databases are not in this repository.
+      # As root, for it installs packages.
       - name: Run all checks
-        run: sudo env "PATH=$PATH" RAFT_CHAOS_CORPUS=none .ci/run
+        run: sudo env "PATH=$PATH" .ci/run

@@ -3,9 +3,9 @@
  *
  *   npm run build && node bench/checker/append.mjs [--large] [--rounds 5]
  *
- * The histories are made by generate-append.mjs of the corpus (RAFT_CHAOS_CORPUS, or ../shared/corpus beside the checkout),
+ * The histories are made by generate-append.mjs,
  * and each is judged in a process of its own. Elle's figures (commit 0b49a46, Java 17, two cores, 2026-11-23, reading excluded) were
- * measured elsewhere; they are the corpus's. Reading is told apart. `--large` adds a million transactions, once from an
+ * measured elsewhere, on the same histories. Reading is told apart. `--large` adds a million transactions, once from an
  * array of operations, and once by the command `raft-chaos check`, which judges them as it reads, its start-up included;
  * beside it stands what reading alone takes.
  */
@@ -18,8 +18,7 @@ import { parseArgs } from 'node:util';
 import { checkListAppend } from '../../dist/checker/index.js';
 import { readHistory, takeHistory } from '../../dist/history/read-file.js';
 
-const root = join(import.meta.dirname, '../..');
-const generator = join(process.env['RAFT_CHAOS_CORPUS'] ?? join(root, '../shared/corpus'), 'generate-append.mjs');
+const generator = join(import.meta.dirname, 'generate-append.mjs');
 
 const elle = {
   serializable: { first: 12.7, later: 7.2, found: 'valid' },

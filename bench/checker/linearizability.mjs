@@ -27,7 +27,7 @@ const { values } = parseArgs({
 const rounds = Number(values.rounds);
 const timeoutSeconds = 20;
 
-/** Histories of the corpus's generator; `published`: Porcupine's milliseconds in the corpus's README. */
+/** Histories of generate.mjs; `published`: Porcupine's milliseconds in the corpus's README. */
 const generated = [
   { words: 'register-unique 1000 10', model: 'cas-register', published: 54 },
   { words: 'register-unique 1000 100', model: 'cas-register', published: null },
@@ -76,7 +76,7 @@ function compare() {
     const path = join(folder, `${one.words.replaceAll(' ', '_')}.jsonl`);
     run(
       process.execPath,
-      ['--max-old-space-size=8000', `${values.corpus}/generate.mjs`, ...one.words.split(' ')],
+      ['--max-old-space-size=8000', join(import.meta.dirname, 'generate.mjs'), ...one.words.split(' ')],
       path,
     );
     const ours = measure(path, one.model, one.rounds ?? rounds);
@@ -84,8 +84,9 @@ function compare() {
     print(rowOf(one.words, ours, its));
     rmSync(path);
   }
-  if (existsSync(`${values.corpus}/manifest.jsonl`) && 'porcupine corpus'.includes(values.only))
-    compareCorpus(porcupine, folder);
+  if (!existsSync(`${values.corpus}/manifest.jsonl`))
+    print(`skipped: Porcupine's own histories, because there is no corpus in ${values.corpus}`);
+  else if ('porcupine corpus'.includes(values.only)) compareCorpus(porcupine, folder);
   rmSync(folder, { recursive: true });
 }
 

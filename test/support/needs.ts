@@ -45,13 +45,17 @@ export function needsSimulatedRedis(): boolean {
 
 /**
  * The directory of recorded histories with known verdicts: RAFT_CHAOS_CORPUS, or a folder beside the repository. False if there is none.
- * With the value `none` this is no error in CI.
+ * The corpus is not part of the repository, so its absence is an error only if RAFT_CHAOS_CORPUS names it.
  */
 export function needsCorpus(): string | false {
-  const root = fileURLToPath(new URL('../../', import.meta.url));
-  const directory = process.env['RAFT_CHAOS_CORPUS'] || `${root}../shared/corpus`;
-  if (directory === 'none') return false;
-  return existsSync(`${directory}/manifest.jsonl`) ? directory : missing('no corpus');
+  const named = process.env['RAFT_CHAOS_CORPUS'];
+  const directory = named || fileURLToPath(new URL('../../../shared/corpus', import.meta.url));
+  if (existsSync(`${directory}/manifest.jsonl`)) return directory;
+  if (named) throw new Error(`RAFT_CHAOS_CORPUS is ${named}, which has no manifest.jsonl`);
+  process.stderr.write(
+    'skipped: no corpus of histories from Porcupine, Knossos and Elle; set RAFT_CHAOS_CORPUS to use one\n',
+  );
+  return false;
 }
 
 /** The path of another version of Node.js, installed from the npm registry. False if that fails. */

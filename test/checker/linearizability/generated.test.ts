@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { partsOf } from '../../../src/checker/linearizability/calls.ts';
 import { checkLinearizability, modelNamed } from '../../../src/checker/linearizability/check.ts';
@@ -14,9 +15,10 @@ import { historyByBruteForce, linearizableByPlainSearch } from './brute-force.ts
 import { unlimited } from './histories.ts';
 
 const corpus = needsCorpus();
+const generator = join(import.meta.dirname, '../../../bench/checker/generate.mjs');
 
 function generated(words: string): Operation[] {
-  const text = execFileSync(process.execPath, [`${corpus}/generate.mjs`, ...words.split(' ')], {
+  const text = execFileSync(process.execPath, [generator, ...words.split(' ')], {
     encoding: 'utf8',
     maxBuffer: 1 << 30,
   });
