@@ -14,8 +14,21 @@ const entries: Readonly<Record<string, string>> = {
   simulator: 'simulator/index.ts',
 };
 
-const isExported = (name: string, entry: string): boolean =>
-  new RegExp(`\\b${name}\\b`).test(sourceOf(entries[entry] ?? ''));
+/** The names that an entry point exports: those in its export lists, after any `as`, and those that it declares. */
+function exportsOf(entry: string): string[] {
+  const source = sourceOf(entries[entry] ?? '');
+  return [
+    ...captured(source, /^export (?:type )?\{([^}]*)\}/gm).flatMap((list) => captured(list, /(\w+)\s*(?:,|$)/g)),
+    ...captured(source, /^export (?:\* as|(?:async )?function|const|class|interface|type) (\w+)/gm),
+  ];
+}
+
+const isExported = (name: string, entry: string): boolean => exportsOf(entry).includes(name);
+
+it('a word in an import path is not an export', () => {
+  expect(['defineConfig', 'Config'].filter((name) => !isExported(name, 'raft-chaos'))).toEqual([]);
+  expect(['workload', 'config', 'from'].filter((name) => isExported(name, 'raft-chaos'))).toEqual([]);
+});
 
 /** As GitHub makes it of a heading. */
 function anchorOf(heading: string): string {
