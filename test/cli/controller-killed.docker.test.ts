@@ -10,7 +10,7 @@ import { leftoversOf } from './engine-leftovers.ts';
 
 const kills = Number(process.env['RAFT_CHAOS_KILLS'] ?? 1);
 const seed = Number(process.env['RAFT_CHAOS_TEST_SEED'] ?? 1);
-const cleanWithinMs = 10_000;
+const cleanWithinMs = 30_000;
 
 describe.skipIf(!(await needsDocker()))(`a controller killed with SIGKILL, ${kills} times (seed ${seed})`, () => {
   const random = seededRandom(seed);

@@ -59,10 +59,10 @@ describe.runIf(isLong)('raft-chaos nightly', () => {
     expect(other.stderr).toContain('was begun with another --seeds, and goes on as it was planned');
 
     const killed = start(wordsOf('night', 'nightly', '--resume', '--seeds', '20'));
-    await expect.poll(() => runsNaming(path('night')), { timeout: 30_000 }).toHaveLength(1);
+    await expect.poll(() => runsNaming(path('night'))).toHaveLength(1);
     killed.kill('SIGKILL');
     await killed.finished;
-    await expect.poll(() => runsNaming(path('night')), { timeout: 10_000 }).toEqual([]);
+    await expect.poll(() => runsNaming(path('night'))).toEqual([]);
 
     const resumed = await run(wordsOf('night', 'nightly', '--resume'));
     expect(foundIn(resumed.stdout), resumed.stderr).toEqual(foundIn((await alone).stdout));

@@ -25,7 +25,7 @@ describe.skipIf(!(await needsDocker()))('the end of a run on Docker', () => {
     'does not blame a node that somebody killed from outside, and prints no colour if nobody looks on',
     async () => {
       await withDirectory(async (runs) => {
-        const running = start(['run', '--nodes', '3', '--nemesis', 'none', '--time-limit', '3', '--runs-dir', runs]);
+        const running = start(['run', '--nodes', '3', '--nemesis', 'none', '--time-limit', '10', '--runs-dir', runs]);
         await running.saying('running');
         const { runId } = JSON.parse(readFileSync(join(runs, 'latest', 'test.json'), 'utf8')) as { runId: string };
         const filters = ['--filter', `label=raft-chaos.run=${runId}`, '--filter', 'name=-n2$'];

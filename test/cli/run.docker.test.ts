@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import type { Results } from '../../src/checker/verdict.ts';
+import { lockClean } from '../support/clean-lock.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
 import { run, runHere, withDirectory } from './command-line.ts';
@@ -41,6 +42,7 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
 
   it.runIf(isLong)('lets a failed cluster run on with --keep, until it is cleaned away', async () => {
     await withDirectory(async (runs) => {
+      await lockClean();
       const words = ['run', '--bug', 'lost-ack', '--nodes', '3', '--time-limit', '15', '--keep', '--runs-dir', runs];
       const { status, stdout, stderr } = await run(words);
       expect(status, stderr).toBe(1);

@@ -15,6 +15,7 @@ import { dockerDoctor } from '../../src/cluster/docker/doctor.ts';
 import { connectEngine, labelNames } from '../../src/cluster/docker/engine.ts';
 import type { StatusResponse } from '../../src/node/program/client-api.ts';
 import { raftSystem } from '../../src/node/raft.ts';
+import { lockClean } from '../support/clean-lock.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
 import { leftovers, newRunId, say, until } from './docker-support.ts';
@@ -56,7 +57,7 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', { timeout: 60_000 
   let docker: Docker;
   beforeAll(async () => {
     docker = (await connectEngine()).docker;
-  }, 60_000);
+  });
 
   describe('a running cluster', () => {
     const runId = newRunId();
@@ -172,11 +173,12 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', { timeout: 60_000 
     });
 
     it('is not removed by `clean` while its controller is alive', async () => {
+      await lockClean();
       const { removed, kept } = await cleanDocker();
       expect(removed.filter(({ run }) => run === runId)).toEqual([]);
       expect(kept.find(({ run }) => run === runId)?.reason).toContain(`process ${process.pid}`);
       expect(names(await cluster.partitions.probe())).toEqual(names(links));
-    });
+    }, 180_000);
 
     it.runIf(isLong)('does not share its subnet with another cluster', async () => {
       const subnet = String(facts['subnet']);

@@ -81,7 +81,7 @@ describe.skipIf(!canRun)('the disks of a compose project', { timeout: 120_000 },
       expect(await ask(cluster, '/synced/d')).toBe('ENOSPC');
       // Nobody is left to undo the faults but the keeper.
       await (await containerOf(runId, 'db', 'agent')).kill();
-      await expect.poll(() => ask(cluster, '/synced/e'), { timeout: 10_000 }).toBe('ae');
+      await expect.poll(() => ask(cluster, '/synced/e')).toBe('ae');
     } finally {
       await cluster.stop();
     }

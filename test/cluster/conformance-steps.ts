@@ -21,6 +21,21 @@ export async function until(cluster: Cluster, what: string, reached: () => Promi
   }
 }
 
+/** Repeats a measurement until it is usable, and returns it. */
+export async function sampleUntil<T>(
+  cluster: Cluster,
+  what: string,
+  measure: () => Promise<T>,
+  isUsable: (sample: T) => boolean,
+): Promise<T> {
+  let sample = await measure();
+  await until(cluster, what, async () => {
+    if (!isUsable(sample)) sample = await measure();
+    return isUsable(sample);
+  });
+  return sample;
+}
+
 export async function untilAnswers(cluster: Cluster, node: string): Promise<unknown> {
   let answer: unknown = null;
   await until(cluster, `${node} answers`, async () => {

@@ -11,6 +11,7 @@ import { DockerCluster } from '../../src/cluster/docker/docker-cluster.ts';
 import { connectEngine, labelNames } from '../../src/cluster/docker/engine.ts';
 import { nodeStatus } from '../../src/cluster/status.ts';
 import { raft } from '../../src/node/raft.ts';
+import { lockClean } from '../support/clean-lock.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
 import { leftovers, newRunId, processesOf, say, until } from './docker-support.ts';
@@ -136,6 +137,7 @@ describe.skipIf(!isLong || !(await needsDocker()))('a controller that is killed'
   it('leaves the rest to `clean` if the watchdog was killed too', async () => {
     const [idle, busy] = [startController('nothing'), startController('faults')];
     await Promise.all([idle.started, busy.started]);
+    await lockClean();
     const containersOf = ({ runId }: Controller) =>
       docker.listContainers({ filters: { label: [`${labelNames.run}=${runId}`] } });
     const Image = (await containersOf(idle))[0]?.Image ?? '';
@@ -162,7 +164,7 @@ describe.skipIf(!isLong || !(await needsDocker()))('a controller that is killed'
     } finally {
       await stranger.remove({ force: true });
     }
-  });
+  }, 180_000);
 });
 
 /** A proxy for the real engine. While it is on hold, it does not pass on any requests. */

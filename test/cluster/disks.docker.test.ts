@@ -42,9 +42,7 @@ describe.skipIf(!isLong || !(await needsDocker()))('disks in Docker', { timeout:
       const extra = { kind: 'constant', ns: 3600e9 } as const;
       await disks().impair('stuck', 'n1', { kind: 'slow', operations: ['fdatasync'], extra });
       const answer = ask('/synced/a');
-      await expect
-        .poll(async () => (await disks().counters('n1')).operations, { timeout: 10_000 })
-        .toBe(operations + 2);
+      await expect.poll(async () => (await disks().counters('n1')).operations).toBe(operations + 2);
       expect(await Promise.race([answer, new Promise((resolve) => setTimeout(resolve, 200, 'waits'))])).toBe('waits');
       await cluster.healAll();
       expect(await answer).toBe('a');

@@ -92,7 +92,9 @@ describe.skipIf(!(await needsDocker()))('processes in Docker', { timeout: 60_000
       crashes.length = 0;
       await Promise.all([container.kill({ signal: 'SIGTERM' }).catch(() => undefined), cluster.kill('n1')]);
       const { detail } = await cluster.observe('n1');
-      await sleep(cluster.clock, 300);
+      // Only the absence of a report needs a fixed wait.
+      if (detail === 'exited with 137') await sleep(cluster.clock, 300);
+      else await crashOf('n1');
       expect(crashes.map(({ exitCode }) => `exited with ${exitCode}`)).toEqual(
         detail === 'exited with 137' ? [] : [detail],
       );

@@ -52,7 +52,7 @@ describe.skipIf(!(await needsDocker()))('an unmodified Node.js program in Docker
   afterAll(async () => {
     await cluster.stop();
     rmSync(directory, { recursive: true });
-  }, 30_000);
+  });
 
   it('finds its packages, its arguments and the other nodes', async () => {
     expect(await new TestedNode('n2', cluster, 2000).get('/others')).toEqual({
@@ -79,6 +79,6 @@ describe.skipIf(!(await needsDocker()))('an unmodified Node.js program in Docker
     await cluster.kill('n1');
     await expect(node.get('/')).rejects.toThrow(/n1 does not run/);
     await cluster.restart('n1');
-    await expect.poll(() => node.get('/').catch(() => null), { timeout: 10_000 }).toBe(1);
+    await expect.poll(() => node.get('/').catch(() => null)).toBe(1);
   });
 });

@@ -82,7 +82,7 @@ describe.skipIf(!(await needsDocker()))('systems in Docker', { timeout: 60_000 }
       await cluster.kill('n2');
       expect(await cluster.lastWords('n2')).toBe('listening');
       await cluster.restart('n2');
-      await expect.poll(() => cluster.lastWords('n2'), { timeout: 10_000 }).toBe('listening');
+      await expect.poll(() => cluster.lastWords('n2')).toBe('listening');
     });
 
     it('only keeps the files selected by the system', async () => {
@@ -129,7 +129,7 @@ describe.skipIf(!(await needsDocker()))('systems in Docker', { timeout: 60_000 }
     await cluster.start();
     expect(restarts).toEqual([1]);
     await new TestedNode('n1', cluster, 1000).get('/leave').catch(() => undefined);
-    await expect.poll(() => restarts, { timeout: 10_000 }).toEqual([1, 2]);
+    await expect.poll(() => restarts).toEqual([1, 2]);
     await cluster.kill('n1');
     await new Promise((resolve) => setTimeout(resolve, 2000));
     expect(await cluster.observe('n1')).toMatchObject({ state: 'dead' });

@@ -146,9 +146,7 @@ describe.skipIf(!isLong || chromiumPath === false)('the explorer in a browser', 
 
   it('searches in the background, says when it was cut, and jumps to an example', async () => {
     const { page, troubles } = await open('raft');
-    await expect
-      .poll(() => page.locator('#search-words').textContent(), { timeout: 30_000 })
-      .toContain('Stopped at depth 7');
+    await expect.poll(() => page.locator('#search-words').textContent()).toContain('Stopped at depth 7');
     expect(await page.locator('#search').textContent()).toMatch(/states[\d,]+unique[\d,]+depth7seconds\d+/);
     const liveness = page.locator('#properties li', { hasText: 'Election Liveness' });
     expect(await liveness.textContent()).toContain('holds after 5 steps');

@@ -188,6 +188,6 @@ describe.skipIf(!openssl)('the certificates of a running node', () => {
       await eventually(() => notices.length > 0);
       expect(notices).toEqual(['goes on with the earlier certificates: tls: no such file']);
     },
-    30_000,
+    120_000,
   );
 });

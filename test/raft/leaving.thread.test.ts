@@ -37,7 +37,7 @@ describe('a leader that is stopped', () => {
       await second.read();
       expect(second.status().position).toBe(200);
     },
-    40_000,
+    120_000,
   );
 
   it('does not transfer it with `handOver: false`, and does not wait too long for silent nodes', async () => {

@@ -169,7 +169,7 @@ describe.skipIf(!openssl)('peers over TLS', () => {
       const a = await start('a', tlsNetwork(proofOfA));
       await talk(a, b, () => b.received.length > 0);
     },
-    20_000,
+    120_000,
   );
 
   it('speak TLS 1.3 and nothing older', async () => {

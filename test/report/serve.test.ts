@@ -248,7 +248,7 @@ describe.skipIf(!isLong || chromiumPath === false)('in a browser', () => {
     await page.fill('#text', '');
     for (const box of await page.locator('#runs input').all()) await box.check();
     end(run);
-    await expect.poll(() => page.locator('#runs tr').count(), { timeout: 30_000 }).toBe(3);
+    await expect.poll(() => page.locator('#runs tr').count()).toBe(3);
     expect(await page.locator('#now').textContent()).toBe('');
     expect(await page.locator('#runs input:checked').count()).toBe(2);
     await page.click('#marked a');

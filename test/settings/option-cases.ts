@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { run } from '../cli/command-line.ts';
+import { lockClean } from '../support/clean-lock.ts';
 import { type Case, expectRefused, expectVerdict, invocations, type Outcome, type Runner } from './scenario.ts';
 
 interface TraceEvent {
@@ -222,6 +223,7 @@ export const optionCases: Readonly<Record<string, Case>> = {
       await expectRefused(raft('--keep --seeds 2'), '--keep');
     },
     docker: async ({ probe }) => {
+      await lockClean();
       const { json } = await probe(failing, '--keep');
       await run(['clean']);
       expect(json['detached']).toHaveLength(1);

@@ -100,7 +100,7 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
     const processes = (): string => spawnSync('pgrep', ['-f', directory], { encoding: 'utf8' }).stdout;
     expect(processes()).not.toBe('');
     process.kill(-Number(child.pid), signal);
-    await expect.poll(() => existsSync(dirname(directory)), { timeout: 30_000 }).toBe(false);
+    await expect.poll(() => existsSync(dirname(directory))).toBe(false);
     expect(processes()).toBe('');
   });
 });
