@@ -13,6 +13,10 @@ on:
 permissions: {}
 
 jobs:
+  long-tests:
+    uses: ./.github/workflows/long-tests.yml
+    permissions: { contents: read }
+
   runs:
     runs-on: ubuntu-latest
     timeout-minutes: 350

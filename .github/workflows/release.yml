@@ -5,8 +5,13 @@ on:
 permissions: {}
 
 jobs:
+  long-tests:
+    uses: ./.github/workflows/long-tests.yml
+    permissions: { contents: read }
+
   # npm knows this workflow as the trusted publisher of each package, so there is no token to keep.
   npm:
+    needs: long-tests
     runs-on: ubuntu-latest
     timeout-minutes: 15
     permissions: { contents: read, id-token: write }

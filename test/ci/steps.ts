@@ -14,7 +14,9 @@ interface Step {
 }
 
 export interface Workflow {
-  readonly jobs: Readonly<Record<string, { readonly steps: readonly Step[] }>>;
+  readonly jobs: Readonly<
+    Record<string, { readonly steps?: readonly Step[]; readonly uses?: string; readonly needs?: string }>
+  >;
 }
 
 interface Action {
@@ -33,7 +35,9 @@ export const [gitHubRecipe = '', gitLabRecipe = ''] = [
 /** All steps of the action and of the workflows. */
 export const steps: readonly Step[] = [
   ...action.runs.steps,
-  ...workflows.flatMap((file) => Object.values((parse(textOf(file)) as Workflow).jobs)).flatMap((job) => job.steps),
+  ...workflows
+    .flatMap((file) => Object.values((parse(textOf(file)) as Workflow).jobs))
+    .flatMap((job) => job.steps ?? []),
 ];
 
 export function textOf(file: string): string {

@@ -29,6 +29,7 @@ const leftOut = {
   'Install the real databases, and the compiler for the simulated Redis': 'it changes the machine',
   'Make the packages': 'the tests of the packages make them',
   'Run all checks': 'these tests are among them',
+  'Run a shard of the long tests': 'these tests are among them',
   Publish: 'npm asks GitHub who publishes',
   'Compare programs with simulated ones': 'it installs some hundred packages',
   'Install the compiler for the simulated Redis, and micromamba for old versions of databases':
@@ -55,7 +56,7 @@ describe('workflows', () => {
   });
 
   it('give the action only inputs that it has', () => {
-    const ofRecipe = Object.values((parse(gitHubRecipe) as Workflow).jobs).flatMap((job) => job.steps);
+    const ofRecipe = Object.values((parse(gitHubRecipe) as Workflow).jobs).flatMap((job) => job.steps ?? []);
     const uses = [...steps, ...ofRecipe].filter((step) => step.uses === './' || step.uses?.includes('/raft-chaos@'));
     expect(uses).toHaveLength(3);
     for (const step of uses)
@@ -73,6 +74,13 @@ describe('workflows', () => {
     const scripts = steps.filter(({ run }) => run !== undefined).map(({ name }) => name);
     expect(scripts.toSorted()).toEqual([...runHere, ...Object.keys(leftOut)].toSorted());
   });
+});
+
+it('the nightly and release workflows run the long tests, and publishing waits for them', () => {
+  const jobsOf = (name: string) => (parse(textOf(`.github/workflows/${name}.yml`)) as Workflow).jobs;
+  const longTests = { uses: './.github/workflows/long-tests.yml' };
+  expect(jobsOf('nightly')).toMatchObject({ 'long-tests': longTests });
+  expect(jobsOf('release')).toMatchObject({ 'long-tests': longTests, npm: { needs: 'long-tests' } });
 });
 
 /** A planted bug, found in one run of two simulated seconds. */

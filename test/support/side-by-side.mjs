@@ -1,9 +1,10 @@
-// Runs npm scripts in parallel: `node side-by-side.mjs SCRIPT...`. The output of the first one appears immediately, that of the others
-// when they end. If one fails, the others are stopped and the exit status is 1.
+// Runs npm scripts in parallel: `node side-by-side.mjs 'SCRIPT [ARGUMENT...]'...`. The output of the first one appears immediately, that of
+// the others when they end. If one fails, the others are stopped and the exit status is 1.
 import { spawn } from 'node:child_process';
 
 const children = process.argv.slice(2).map((script, at) => {
-  const child = spawn('npm', ['run', script], {
+  const [name, ...args] = script.split(' ');
+  const child = spawn('npm', ['run', name, '--', ...args], {
     // The script gets its own process group, so that it can be stopped together with everything it has started.
     detached: true,
     stdio: ['ignore', at === 0 ? 'inherit' : 'pipe', at === 0 ? 'inherit' : 'pipe'],

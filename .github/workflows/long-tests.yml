@@ -1,0 +1,28 @@
+name: Long tests
+# All tests in their long form, on one commit. The nightly and release workflows call this one.
+on:
+  workflow_call:
+  workflow_dispatch:
+
+permissions: { contents: read }
+
+jobs:
+  tests:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix: { shard: [1/4, 2/4, 3/4, 4/4] }
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with: { persist-credentials: false }
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
+        with: { node-version: 24, package-manager-cache: false }
+      # As root, because the setup installs packages and some tests mount file systems.
+      - name: Run a shard of the long tests
+        env: { SHARD: "${{ matrix.shard }}" }
+        run: |
+          sudo env "PATH=$PATH" .ci/setup
+          sudo env "PATH=$PATH" npm ci
+          sudo env "PATH=$PATH" npm run build
+          sudo env "PATH=$PATH" CI=true RAFT_CHAOS_LONG=true npm test -- --shard="$SHARD"
