@@ -90,8 +90,9 @@ describe('status', () => {
     const [second] = (await started(all.slice(1))) as [Raft];
     await changed;
     expect(first.status()).toMatchObject({ change: null, membersAreCommitted: true });
-    await eventually(() => second.status().membersAreCommitted && second.status().members.length === 2);
-    expect(second.status().members.map(({ standing }) => standing)).toEqual(['voter', 'voter']);
+    // The configuration with n2 as a learner is committed first, so wait for the final one.
+    const standings = () => second.status().members.map(({ standing }) => standing);
+    await expect.poll(() => [second.status().membersAreCommitted, standings()]).toEqual([true, ['voter', 'voter']]);
     // A request for the present state does nothing.
     const { lastIndex } = first.status();
     await second.changeMembership({ voters: { n1, n2 } });
