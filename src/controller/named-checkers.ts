@@ -138,8 +138,6 @@ export const formatSemantics: Readonly<Record<HistoryFormat, Semantics>> = {
   txt: { nilRead: 'unknown', failedCas: 'never-happened' },
   porcupine: { nilRead: 'absent', failedCas: 'value-differed' },
   csv: defaultSemantics,
-  otlp: defaultSemantics,
-  plume: defaultSemantics,
 };
 
 /** Returns the requested checker or model name, or undefined if neither was given. Throws a UsageError if the two conflict. */

@@ -6,8 +6,6 @@ import type { Renaming } from './formats/foreign-names.ts';
 import { formatOf, type HistoryFormat, isEdn } from './formats/format.ts';
 import { JepsenLinesParser } from './formats/jepsen-lines.ts';
 import { JsonlParser } from './formats/jsonl.ts';
-import { OtlpParser } from './formats/otlp.ts';
-import { PlumeParser } from './formats/plume.ts';
 import { type HistoryBuilder, OutOfOrder, type ReadHistory } from './history-builder.ts';
 import { type Operation, RefusedOperation } from './operation.ts';
 import { Source } from './source.ts';
@@ -122,12 +120,6 @@ class Reading {
         break;
       case 'csv':
         [this.#parser, this.#pieces] = byLines(path, bytes, new CsvParser(path));
-        break;
-      case 'plume':
-        [this.#parser, this.#pieces] = byLines(path, bytes, new PlumeParser(path));
-        break;
-      case 'otlp':
-        [this.#parser, this.#pieces] = byText(path, bytes, new OtlpParser(path));
         break;
       case 'txt':
       case 'porcupine':

@@ -49,58 +49,6 @@ it.each([
   ['client,f,key,value,result,start,end\na,put,x,1,,1,2', '"client" for "process"'],
 ])('refuses %j', (text, problem) => expect(() => read(text)).toThrow(problem));
 
-it('reads the spans of OpenTelemetry', () => {
-  const span = (name: string, start: number, attributes: Readonly<Record<string, unknown>>, code = 0) => ({
-    ...{ name, startTimeUnixNano: `17672256000000001${start}`, endTimeUnixNano: `17672256000000001${start + 5}` },
-    ...{
-      attributes: Object.entries(attributes).map(([key, value]) => ({ key, value })),
-      status: { code, message: 'lost' },
-    },
-  });
-  const documentOf = (...spans: readonly unknown[]) =>
-    JSON.stringify({ resourceSpans: [{ resource: { attributes: [] }, scopeSpans: [{ scope: {}, spans }] }] });
-  const x = { 'db.key': { stringValue: 'x' }, 'thread.id': { intValue: '3' } };
-  const text = [
-    documentOf(span('SET', 10, { ...x, 'db.value': { intValue: '5' } }), span('GET /page', 11, {})),
-    documentOf(
-      span('GET', 30, { ...x, 'db.result': { intValue: '5' } }),
-      span('SET', 50, { ...x, 'db.value': { arrayValue: { values: [{ doubleValue: 0.5 }] } } }, 2),
-    ),
-  ].join('\n');
-  const renaming = { 'db.key': 'key', 'db.value': 'value', 'thread.id': 'process', 'db.result': 'result' };
-  expect(() => read(text)).toThrow('"db.key" for "key"');
-  const { format, operations, warnings } = read(text, { ...renaming, SET: 'put', GET: 'get' });
-  expect([format, warnings.at(-1)]).toEqual(['otlp', '1 spans have no key, value or result and were passed over']);
-  expect(operations).toMatchObject([
-    { type: 'invoke', process: 3, f: 'put', key: 'x', value: 5, time: 0 },
-    { type: 'ok', time: 5 },
-    { type: 'invoke', f: 'get', key: 'x', time: 20 },
-    { type: 'ok', value: 5 },
-    { type: 'invoke', f: 'put', value: [0.5] },
-    { type: 'info', error: { message: 'lost' } },
-  ]);
-});
-
-it.each([
-  ['with numbers', 'w(1,5,0,0)\nr(2,0,0,0)\nw(1,6,1,-1)\nr(1,5,1,4)\n'],
-  ['with lines between', 'w 1 5\nr 2 0\n=====\nr 1 5\n'],
-])('reads the transactions of research data sets: %s', (_, text) => {
-  const { format, operations } = read(text);
-  expect(format).toBe('plume');
-  expect(operations.filter(({ type }) => type === 'ok')).toMatchObject([
-    {
-      process: 0,
-      f: 'txn',
-      value: [
-        ['w', 1, 5],
-        ['r', 2, null],
-      ],
-    },
-    { process: 1, f: 'txn', value: [['r', 1, 5]] },
-  ]);
-  expect(operations.filter(({ type }) => type === 'fail')).toHaveLength(text.includes('-1') ? 1 : 0);
-});
-
 it("reads today's log of Jepsen as its history.txt", () => {
   const lines = ['0\t:invoke\t:read\tnil', '0\t:ok\t:read\t3'];
   const log = lines

@@ -28,8 +28,8 @@ export function configure(command: Command, exit: (status: number) => void): voi
 const formatHelp = `
 docs/history-format.md shows how to write a history. Formats: jsonl has one JSON object a line, as \`raft-chaos run\` writes
 them; json has them in an array, or over several lines; edn and txt are Jepsen's history.edn, history.txt and jepsen.log; porcupine
-is what the tests of Porcupine hold; csv is a table whose first row names the fields; otlp has spans of OpenTelemetry in JSON; plume
-has lines such as w(key,value,session,transaction). Unless you say otherwise, a read of null found nothing (absent), and a cas that failed
+is what the tests of Porcupine hold; csv is a table whose first row names the fields.
+Unless you say otherwise, a read of null found nothing (absent), and a cas that failed
 found another value (value-differed). In edn and txt neither says anything (unknown, never-happened), as in Knossos.`;
 
 async function check(path: string, given: CheckArguments): Promise<number> {

@@ -1,4 +1,4 @@
-import { type FilePlace, HistoryBuilder, type ReadHistory } from '../history-builder.ts';
+import { HistoryBuilder, type ReadHistory } from '../history-builder.ts';
 import { EdnReader } from './edn.ts';
 import { EdnError, type EdnPlace } from './edn-values.ts';
 
@@ -16,7 +16,7 @@ export class EdnHistoryParser {
       file,
       `Each operation must be ${examples[language]}; correct it, or name another format with --format.`,
     );
-    this.#reader = new EdnReader((form, place) => this.take(form, place), 'elements', language);
+    this.#reader = new EdnReader((form, place) => this.history.take(form, place), 'elements', language);
   }
 
   /** Parses the next chunk of text. Chunk boundaries may fall anywhere. */
@@ -37,10 +37,6 @@ export class EdnHistoryParser {
       throw this.#located(thrown);
     }
     return this.history.end(torn);
-  }
-
-  protected take(form: unknown, place: FilePlace): void {
-    this.history.take(form, place);
   }
 
   #located(thrown: unknown): unknown {

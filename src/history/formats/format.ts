@@ -7,10 +7,8 @@
  * - `txt`: Jepsen's `history.txt` or `jepsen.log`
  * - `porcupine`: the logs from Porcupine's tests
  * - `csv`: a table
- * - `otlp`: OpenTelemetry spans
- * - `plume`: the text format used in research on isolation levels
  */
-export const historyFormats = ['jsonl', 'json', 'edn', 'txt', 'porcupine', 'csv', 'otlp', 'plume'] as const;
+export const historyFormats = ['jsonl', 'json', 'edn', 'txt', 'porcupine', 'csv'] as const;
 
 export type HistoryFormat = (typeof historyFormats)[number];
 
@@ -22,8 +20,6 @@ export function formatOf(beginning: string, path: string): HistoryFormat {
   if (log !== null) return log[1] === ':' ? 'txt' : 'porcupine';
   if (/^\s*(?:\d+|:\S+)\s+:(?:invoke|ok|fail|info)\s/.test(beginning)) return 'txt';
   const text = beginning.replace(/^(?:[\s,\ufeff]|;.*(?:\n|$))+/, '');
-  if (/^\[?\s*\{\s*"resourceSpans"/.test(text)) return 'otlp';
-  if (/^[rw](?:\s*\(\s*-?\d+\s*,|\s+-?\d+\s+-?\d+\s*$)/m.test(text.split('\n', 1)[0] ?? '')) return 'plume';
   if (/^(?:"?[A-Za-z][\w .-]*"?[,;\t]){2,}"?[A-Za-z][\w .-]*"?\r?$/.test(text.split('\n', 1)[0] ?? '')) return 'csv';
   if (/^\[?\s*\{\s*(?:"(?:[^"\\]|\\.)*"\s*:|\})/.test(text)) return isOneALine(text) ? 'jsonl' : 'json';
   // Python prints dicts with single quotes, which is not valid JSON. Choose `jsonl` anyway, because that parser's error message explains the mistake.
