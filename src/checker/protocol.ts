@@ -112,11 +112,8 @@ export interface BrokenRule {
 export interface CheckedTraces {
   readonly nodes: readonly string[];
   readonly lines: number;
-  /**
-   * The nodes whose traces have missing parts. Such a node's steps are not checked from the missing part until its next restart. Absent in older
-   * histories.
-   */
-  readonly incomplete?: readonly string[];
+  /** The nodes whose traces have missing parts. Such a node's steps are not checked from the missing part until its next restart. */
+  readonly incomplete: readonly string[];
 }
 
 /** Reports the invariant violations recorded in a history. */
@@ -131,7 +128,7 @@ export function checkProtocol(history: readonly Operation[]): CheckerResult {
     const traces = checkedTraces(history);
     if (traces === undefined)
       return { valid: true, reason: 'no step of a node broke a safety rule of Raft', anomalies };
-    const { nodes, incomplete = [] } = traces;
+    const { nodes, incomplete } = traces;
     const seen = `the traces of ${counted(nodes.length, 'node')} show no step that broke a safety rule of Raft`;
     const gaps = `, but ${incomplete.length === nodes.length ? 'all of them' : `those of ${enumeration(incomplete)}`} have gaps`;
     return { valid: true, reason: `${seen}${incomplete.length === 0 ? '' : gaps}`, anomalies };

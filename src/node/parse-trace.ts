@@ -60,12 +60,12 @@ const checks: ReadonlyMap<unknown, ValueCheck> = new Map<TraceEvent['event'], Va
   ['truncate', hasIndex],
   ['durable', hasIndex],
   ['role', isRecordWith({ role: isRole, term: isNumber })],
-  ['commit', isRecordWith({ commitIndex: isNumber, position: isOptional(isNumber) })],
+  ['commit', isRecordWith({ commitIndex: isNumber, position: isNumber })],
   [
     'snapshot',
     isRecordWith({
       ...{ index: isNumber, installed: isBoolean, term: isNumber, members: isMembers },
-      position: isOptional(isNumber),
+      position: isNumber,
     }),
   ],
   ['members', isRecordWith({ members: isMembers })],

@@ -29,8 +29,8 @@ export interface CommitTrace extends TraceLine {
   readonly event: 'commit';
   readonly term: number;
   readonly commitIndex: number;
-  /** The number of messages delivered up to the commit index. Absent in traces written by earlier versions. */
-  readonly position?: number;
+  /** The number of messages delivered up to the commit index. */
+  readonly position: number;
 }
 
 /**
@@ -110,8 +110,8 @@ export interface SnapshotTrace extends TraceLine {
   /** The term of the last entry in the snapshot, and the members at that point. */
   readonly term: number;
   readonly members: readonly TracedMember[];
-  /** The number of messages that the snapshot covers. Absent in traces written by earlier versions. */
-  readonly position?: number;
+  /** The number of messages that the snapshot covers. */
+  readonly position: number;
 }
 
 /** The node has switched to a new configuration, which may not be committed yet. */

@@ -10,10 +10,7 @@ export interface RaftStatus {
   readonly isRemoved: boolean;
   /** The number of times this node has started, including this time. */
   readonly boot: number;
-  /**
-   * The random ID of the cluster's log, which is the same on all members. Null until this node has committed an entry, and always null in clusters
-   * created with version 1 of the peer protocol.
-   */
+  /** The random ID of the cluster's log, which is the same on all members. Null until this node has committed an entry. */
   readonly logId: number | null;
   readonly role: Role['name'];
   readonly term: number;

@@ -63,7 +63,7 @@ describe('no-progress', () => {
 });
 
 describe('an operation that was never sent', () => {
-  const error = { code: 'timeout', message: 'no client of n2 is open yet' };
+  const error = { code: 'not-sent', message: 'no client of n2 is open yet' };
   const unsent = (script: NemesisScript, from: number, to: number) => {
     for (let second = from; second < to; second++)
       script.at(second).record({ process: script.begin('broadcast', 'n2'), type: 'fail', f: 'broadcast', error });

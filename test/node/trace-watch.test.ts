@@ -143,7 +143,7 @@ it('reports a leader that commits an entry without a majority', () => {
     { ...line, event: 'durable', index: 1 },
   ];
   const answer: TraceEvent = { ...line, event: 'receive', from: 'n2', to: 'n1', ...accepted, index: 1 };
-  const commit: TraceEvent = { ...line, event: 'commit', term: 1, commitIndex: 1 };
+  const commit: TraceEvent = { ...line, event: 'commit', term: 1, commitIndex: 1, position: 0 };
   expect(brokenIn([...begun, answer, commit])).toEqual([]);
   const sentence = 'n1 commits entry 1, which only n1 has stored: no majority of n1, n2 and n3';
   expect(brokenIn([...begun, commit])).toMatchObject([{ rule: 'commit-majority', sentence }]);

@@ -10,7 +10,7 @@ import type {
   SnapshotMeta,
   Stamp,
 } from '../../src/raft/protocol/messages.ts';
-import { type Frame, newestVersion, oldestVersion } from '../../src/raft/transport/frames.ts';
+import { type Frame, protocolVersion } from '../../src/raft/transport/frames.ts';
 
 // Arbitraries of all that peers can say. A kind that is left out of one of the tables is a type error.
 
@@ -162,7 +162,7 @@ export function framed(of: fc.Arbitrary<Message>): fc.Arbitrary<Frame & { kind: 
 const frames: Table<Frame> = {
   hello: fc.record({
     kind: is('hello'),
-    version: fc.constantFrom(oldestVersion, newestVersion),
+    version: fc.constant(protocolVersion),
     clusterId: name,
     from: name,
     to: name,

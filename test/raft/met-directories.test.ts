@@ -20,9 +20,7 @@ describe('a node that has met a start of another one', () => {
     ['the same start', { boot: 5, startIds: startIds(5) }, null],
     ['a later start', { boot: 60, startIds: startIds(60) }, null],
     ['a start so much later that the other one is not listed', { boot: 300, startIds: startIds(300) }, null],
-    ['a later start of version 1', { boot: 6, startIds: [] }, null],
     ['an earlier start', { boot: 4, startIds: startIds(4) }, 'other-directory'],
-    ['an earlier start of version 1', { boot: 4, startIds: [] }, 'other-directory'],
     ['the start of a copy', { boot: 5, startIds: [1, 2, 3, 4, 77] }, 'other-directory'],
     ['a later start of a copy', { boot: 7, startIds: [1, 2, 3, 4, 77, 78, 79] }, 'other-directory'],
     ['a node that knows an earlier start of this one', { toStart: { count: 3, id: 3 } }, null],
@@ -37,7 +35,7 @@ describe('a node that has met a start of another one', () => {
   });
 });
 
-it('starts that a program of version 1 has counted get ids, too', () => {
+it('starts that crashed before writing the identity file get ids, too', () => {
   const random = seededRandom(1);
   const second = identityOfStart(2, identityOfStart(1, null, random), random);
   const fifth = identityOfStart(5, second, random);

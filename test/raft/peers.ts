@@ -1,9 +1,8 @@
 import { type Outcome, success } from '../../src/base/errors.ts';
 import type { Clock } from '../../src/base/ports/clock.ts';
-import type { Network } from '../../src/base/ports/network.ts';
 import { withoutStarts } from '../../src/raft/codec/directories.ts';
 import type { Message } from '../../src/raft/protocol/messages.ts';
-import { encodeFrame, type Frame, newestVersion } from '../../src/raft/transport/frames.ts';
+import { encodeFrame, type Frame, protocolVersion } from '../../src/raft/transport/frames.ts';
 import type { DirectoryMemory } from '../../src/raft/transport/met-directories.ts';
 import { PeerTransport } from '../../src/raft/transport/peer-transport.ts';
 import type { MemoryWorld } from '../../src/simulator/world/world.ts';
@@ -29,20 +28,13 @@ export interface Peer {
 }
 
 /** A node, on the host of its name if nothing else is said; its peers are on those of theirs. */
-export function start(
-  world: MemoryWorld,
-  id: string,
-  peers: readonly string[],
-  boot = 1,
-  host = id,
-  program = (network: Network) => network,
-): Peer {
+export function start(world: MemoryWorld, id: string, peers: readonly string[], boot = 1, host = id): Peer {
   const { clock, network } = world.host(host).start();
   const listen = { host, port };
   const address = addressOf(host);
   const transport = new PeerTransport(
     clock,
-    program(network),
+    network,
     { clusterId: 'cluster', id, boot, listen, address },
     directories(clock),
   );
@@ -74,7 +66,7 @@ export function forward(requestId: number, byteCount = 10): Message {
 /** The first frame from node a to b. */
 export const hello: Frame & { kind: 'hello' } = {
   kind: 'hello',
-  version: newestVersion,
+  version: protocolVersion,
   clusterId: 'cluster',
   from: 'a',
   to: 'b',

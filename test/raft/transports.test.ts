@@ -10,35 +10,24 @@ import { makeAuthority } from '../support/certificates.ts';
 import { isLong } from '../support/long.ts';
 import { needsOpenssl } from '../support/needs.ts';
 import { type TransportSubject, transportConformance } from './conformance/transport.ts';
-import { message } from './messages.ts';
 import { directories } from './peers.ts';
-import { versionBefore } from './version-before.ts';
 
 const hosts = ['h1', 'h2', 'h3', 'h4'];
 const addresses = hosts.map((host) => `${host}:7000`);
 const dispose = (): void => {};
 
-/** `before` are the nodes whose programs speak the version of the protocol before. */
-function inMemory(before: readonly NodeId[]): TransportSubject {
-  const world = memoryWorld(1, { network: { splitOneIn: before.length === 0 ? 16 : 0 } });
+function inMemory(): TransportSubject {
+  const world = memoryWorld(1, { network: { splitOneIn: 16 } });
   const ports = new Map(hosts.map((host): [string, HostPorts] => [host, world.host(host).start()]));
   const make: TransportSubject['make'] = (settings) => {
     const listen = parseAddress(settings.address);
     const { clock, network } = ports.get(listen.host) as HostPorts;
-    const own = before.includes(settings.id) ? versionBefore(network) : network;
-    return new PeerTransport(clock, own, { ...settings, listen }, directories(clock));
+    return new PeerTransport(clock, network, { ...settings, listen }, directories(clock));
   };
   return { clock: world.clock, addresses, make, run: world.clock.drive, dispose };
 }
 
-transportConformance('PeerTransport in memory', () => inMemory([]));
-transportConformance('PeerTransport beside the version before', () => ({
-  ...inMemory(['b']),
-  // Version 1 gets another entry in place of this one.
-  messages: message.filter(
-    (one) => one.kind !== 'append-entries' || one.entries.every(({ kind }) => kind !== 'beginning'),
-  ),
-}));
+transportConformance('PeerTransport in memory', inMemory);
 
 /** On sockets of this machine, each node with a network of its own. */
 async function onSockets(networkOf: (id: NodeId) => Network): Promise<TransportSubject> {

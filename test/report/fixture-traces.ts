@@ -78,7 +78,7 @@ export function traceEvents(node: string, durationS = 30): TraceEvent[] {
     if (dead(seconds) || paused(seconds)) continue;
     const line = { time: time(seconds), node, boot: seconds > backAt ? 2 : 1 };
     const commitIndex = Math.round(80 * (Math.max(0, seconds) - Math.min(Math.max(0, seconds - 18), 5) * 0.5));
-    if (!cutOff(seconds)) events.push({ event: 'commit', ...line, term: 1, commitIndex });
+    if (!cutOff(seconds)) events.push({ event: 'commit', ...line, term: 1, commitIndex, position: 0 });
     const to = NODES[(at + 1) % NODES.length] ?? 'n1';
     const id = `${node}-${Math.round(seconds * 100)}`;
     events.push({ event: 'send', ...line, id, from: node, to, kind: 'append-entries', term: 1, index: commitIndex });

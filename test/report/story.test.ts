@@ -104,7 +104,7 @@ describe('a story', () => {
       [10, node, write[2]],
       [11, node, { event: 'durable', index: 7 }],
     ]);
-    const committed: Happening = [12, 'n1', { event: 'commit', term: 2, commitIndex: 7 }];
+    const committed: Happening = [12, 'n1', { event: 'commit', term: 2, commitIndex: 7, position: 0 }];
     const steps = told([...elected(1, 'n1', 2), ...onBoth, committed], writing(9, 13));
     expect(steps.filter(({ isWrong }) => isWrong)).toEqual([]);
     expect(steps.map(({ words }) => words)).toContain('n1 commits entry 7 of term 2 (write "x" 5)');
@@ -171,7 +171,7 @@ describe('a story', () => {
         [1, 'n3', ofTerm(2)],
         [2, 'n3', { event: 'truncate', index: 3 }],
         [2, 'n3', ofTerm(3)],
-        [3, 'n3', { event: 'commit', term: 3, commitIndex: 4 }],
+        [3, 'n3', { event: 'commit', term: 3, commitIndex: 4, position: 0 }],
         [4, 'n3', { event: 'role', role: 'candidate', term: 6, leader: null }],
         recovered(10, 'n3', {
           ...{ term: 5, index: 4, lastTerm: 2 },
@@ -251,7 +251,11 @@ describe('a story', () => {
       ];
     };
     const all = Array.from({ length: 40 }, (_, at) => exchange(10 * at + 10)).flat();
-    const taken: Happening = [5, 'n2', { event: 'snapshot', index: 12, installed: true, term: 2, members: [] }];
+    const taken: Happening = [
+      5,
+      'n2',
+      { event: 'snapshot', index: 12, position: 0, installed: true, term: 2, members: [] },
+    ];
     const steps = told([taken, ...all], writing(1, 500));
     const answer = 'n2 tells n1 that it has all entries up to 11 on disk, in answer to the snapshot up to 12';
     expect(

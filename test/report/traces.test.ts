@@ -35,7 +35,7 @@ describe('a line of a trace', () => {
   ])('is refused: %s', (line) => expect(parseTraceLine(line)).toBeNull());
 
   it('may have unknown fields', () => {
-    const line = '{"time":5,"node":"n1","boot":1,"event":"commit","term":2,"commitIndex":7,"more":true}';
+    const line = '{"time":5,"node":"n1","boot":1,"event":"commit","term":2,"commitIndex":7,"position":0,"more":true}';
     expect(parseTraceLine(line)).toMatchObject({ event: 'commit', commitIndex: 7 });
   });
 });
@@ -130,9 +130,17 @@ describe('lanes', () => {
     const at = (seconds: number): number => traceStart(0) + seconds * SECOND;
     const content = { term: 1, members: [] };
     for (const index of [10, 20, 30]) {
-      collector.add({ ...line, time: at(1) + index, event: 'snapshot', index, installed: false, ...content });
+      collector.add({
+        ...line,
+        time: at(1) + index,
+        event: 'snapshot',
+        index,
+        position: 0,
+        installed: false,
+        ...content,
+      });
     }
-    collector.add({ ...line, time: at(2), event: 'snapshot', index: 90, installed: true, ...content });
+    collector.add({ ...line, time: at(2), event: 'snapshot', index: 90, position: 0, installed: true, ...content });
     const members = [
       { id: 'n1', standing: 'voter' },
       { id: 'n2', standing: 'incoming' },

@@ -17,10 +17,8 @@ const ownCodes: ReadonlySet<string> = new Set([
   'ENOTFOUND',
   'ERR_MODULE_NOT_FOUND',
 ]);
-/** The error message that older versions recorded for operations that were never sent. Those versions used the error code `timeout`. */
-const formerMessage = /^no client of .* is open yet$/;
 
 /** Whether an operation failed because of the harness or its machine. Such a failure says nothing about the system under test. */
 export function isUnsent({ type, error }: Pick<Operation, 'type' | 'error'>): boolean {
-  return type !== 'ok' && error !== undefined && (ownCodes.has(error.code) || formerMessage.test(error.message));
+  return type !== 'ok' && error !== undefined && ownCodes.has(error.code);
 }

@@ -183,7 +183,7 @@ export class TraceWatch {
       if (entry !== undefined) this.#facts.committed(name, index, entry, term);
     }
     node.commit = commitIndex;
-    if (position !== undefined) this.#facts.delivered(name, commitIndex, position);
+    this.#facts.delivered(name, commitIndex, position);
   }
 
   #hasSnapshot(node: TracedNode, { index, installed, term, members, position }: SnapshotTrace): void {
@@ -193,7 +193,7 @@ export class TraceWatch {
       node.commit = Math.max(node.commit, index);
     }
     this.#facts.snapshot(name, index, term, members);
-    if (position !== undefined) this.#facts.delivered(name, index, position);
+    this.#facts.delivered(name, index, position);
     if (index <= node.commit) log.forget(index);
     this.#facts.forget(Math.min(...[...this.#nodes.values()].map(({ log: { start } }) => start)));
   }

@@ -49,11 +49,6 @@ export function orNull<T>(codec: Codec<T>, none: T): Codec<T | null> {
   };
 }
 
-/** A codec that writes nothing and always reads `value`. Used for a field that is absent from some version of a format. */
-export function constant<T>(value: T): Codec<T> {
-  return { leastBytes: 0, write: () => {}, read: () => value };
-}
-
 /** A codec for a nullable value. The value is preceded by a flag, which is 0 for null. */
 export function optional<T>(codec: Codec<T>): Codec<T | null> {
   return {

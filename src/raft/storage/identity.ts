@@ -30,7 +30,7 @@ export function newId(random: Random): number {
 /**
  * Returns the contents of the `identity` file with a new random ID for this start, which is number `count`.
  *
- * The file may lag several starts behind, because releases that use version 1 of the peer protocol do not write it. Each missed start also gets a
+ * The file may lag several starts behind, because a node can crash after writing `boot` and before writing this file. Each missed start also gets a
  * random ID. This is safe because no peer has recorded an ID for those starts.
  */
 export function identityOfStart(count: number, before: StoredIdentity | null, random: Random): StoredIdentity {

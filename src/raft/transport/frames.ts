@@ -4,14 +4,12 @@ import { ChaosError } from '../../base/errors.ts';
 import { checksum } from '../checksum.ts';
 import { directoryIds, nodeStart } from '../codec/directories.ts';
 import { message } from '../codec/messages.ts';
-import { type Codec, constant, flag, list, oneOf, optional, text, u53 } from '../codec/values.ts';
+import { type Codec, flag, list, oneOf, optional, text, u53 } from '../codec/values.ts';
 import type { Message, NodeId } from '../protocol/messages.ts';
 import type { Greeting } from './roster.ts';
 
-/** The newest version of the peer protocol. Any change to a frame or message requires a new version. */
-export const newestVersion = 3;
-/** The oldest protocol version that this program understands. This allows a cluster to be upgraded or downgraded one node at a time. */
-export const oldestVersion = newestVersion - 1;
+/** The version of the peer protocol. Any change to a frame or message requires a new version. Other versions are refused. */
+export const protocolVersion = 3;
 
 /**
  * A frame exchanged between peers:
@@ -19,16 +17,16 @@ export const oldestVersion = newestVersion - 1;
  *   body length (u32) | body checksum (u32) | body: kind (u8), content
  *
  * A connection carries messages in one direction only:
- * 1. The connecting node sends `hello`, which sets the protocol version for the whole connection.
- * 2. The accepting node replies with `understands`, which names the newest version it supports. If the `hello` was too new, the connecting node
- *    reconnects with an older version.
+ * 1. The connecting node sends `hello`, which names its protocol version.
+ * 2. The accepting node replies with `understands`, which names the newest version it supports. If the `hello` was too new, it then closes the
+ *    connection.
  * 3. The accepting node either sends `pong`, or sends `refused` and closes the connection. A `pong` carries the members' directory ids.
  * 4. After the first `pong`, the connecting node sends messages.
  *
  * The connecting node also sends a `ping` every 250 ms, and more often between large messages. The `pong` echoes the sequence number of the last ping
  * received. Pongs open the send window (send-window.ts), and missing pongs indicate a dead connection.
  *
- * For version negotiation to work, `hello` and `understands` must start with the same fields in all versions.
+ * So that any two versions can recognize each other, `hello` and `understands` must start with the same fields in all versions.
  */
 export type Frame =
   | ({ readonly kind: 'hello'; readonly version: number } & Greeting)
@@ -50,11 +48,6 @@ export type Frame =
 export interface FragmentPosition {
   readonly stream: number;
   readonly offset: number;
-}
-
-/** Whether a protocol version has fragments and numbered pings. Without them, messages are sent whole and without a window. */
-export function hasFlowControl(version: number): boolean {
-  return version >= 3;
 }
 
 /** The directory ids of a node and of the members it has met. */
@@ -82,57 +75,44 @@ const startIds = list(u53);
 const toStart = optional(nodeStart);
 const logId = optional(u53);
 const clientAddress = optional(text);
+const fragments = optional(fragmentPosition);
 
-/** Returns the frame codec for a protocol version. Fields that do not exist in that version decode to a constant. */
-function codecOf(version: number): Codec<Frame> {
-  const sequence = hasFlowControl(version) ? u53 : constant(0);
-  const fragments = hasFlowControl(version) ? optional(fragmentPosition) : constant(null);
-  return oneOf<Frame, 'kind'>('kind', {
-    hello: (take) => ({
-      kind: 'hello',
-      version: take(u32),
-      clusterId: take(text),
-      from: take(text),
-      to: take(text),
-      boot: take(u53),
-      address: take(text),
-      configurationIndex: take(u53),
-      directoryId: take(u53),
-      toDirectoryId: take(toDirectoryId),
-      startIds: take(startIds),
-      toStart: take(toStart),
-      logId: take(logId),
-      clientAddress: take(clientAddress),
-    }),
-    message: (take) => ({ kind: 'message', number: take(u53), message: take(message) }),
-    ping: (take) => ({ kind: 'ping', sequence: take(sequence) }),
-    pong: (take) => ({
-      kind: 'pong',
-      directoryId: take(u53),
-      ofOthers: take(directoryIds),
-      sequence: take(sequence),
-      fragments: take(fragments),
-    }),
-    refused: (take) => ({ kind: 'refused', reason: take(text), isRemoved: take(flag) }),
-    understands: (take) => ({ kind: 'understands', newest: take(u32) }),
-    fragment: (take) => ({ kind: 'fragment', stream: take(u53), offset: take(u53), bytes: take(u32) }),
-  });
-}
-const codecs = [codecOf(oldestVersion), codecOf(newestVersion)] as const;
-
-function frameCodec(version: number): Codec<Frame> {
-  const codec = codecs[version - oldestVersion];
-  if (codec !== undefined) return codec;
-  const known = `where this program understands ${oldestVersion} and ${newestVersion}`;
-  throw new ChaosError(version > newestVersion ? 'newer-version' : 'malformed', `protocol version ${version} ${known}`);
-}
+const frameCodec = oneOf<Frame, 'kind'>('kind', {
+  hello: (take) => ({
+    kind: 'hello',
+    version: take(u32),
+    clusterId: take(text),
+    from: take(text),
+    to: take(text),
+    boot: take(u53),
+    address: take(text),
+    configurationIndex: take(u53),
+    directoryId: take(u53),
+    toDirectoryId: take(toDirectoryId),
+    startIds: take(startIds),
+    toStart: take(toStart),
+    logId: take(logId),
+    clientAddress: take(clientAddress),
+  }),
+  message: (take) => ({ kind: 'message', number: take(u53), message: take(message) }),
+  ping: (take) => ({ kind: 'ping', sequence: take(u53) }),
+  pong: (take) => ({
+    kind: 'pong',
+    directoryId: take(u53),
+    ofOthers: take(directoryIds),
+    sequence: take(u53),
+    fragments: take(fragments),
+  }),
+  refused: (take) => ({ kind: 'refused', reason: take(text), isRemoved: take(flag) }),
+  understands: (take) => ({ kind: 'understands', newest: take(u32) }),
+  fragment: (take) => ({ kind: 'fragment', stream: take(u53), offset: take(u53), bytes: take(u32) }),
+});
 
 const frameWriter = new ByteWriter(64 * 1024);
 
-/** Encodes a frame in the given protocol version. */
-export function encodeFrame(frame: Frame, version = newestVersion): Uint8Array {
+export function encodeFrame(frame: Frame): Uint8Array {
   const writer = frameWriter.clear().u32(0).u32(0);
-  frameCodec(frame.kind === 'hello' ? frame.version : version).write(writer, frame);
+  frameCodec.write(writer, frame);
   const bytes = writer.finish();
   putU32(bytes, 0, bytes.length - headerBytes);
   putU32(bytes, 4, checksum(bytes, headerBytes));
@@ -148,8 +128,6 @@ export function encodeFrame(frame: Frame, version = newestVersion): Uint8Array {
 export class FrameReader {
   /** The maximum length of a frame body. It may be changed between frames. */
   maxBodyBytes: number;
-  /** The protocol version used on this connection. Greetings are the only frames that carry their own version. */
-  version = newestVersion;
   #piece: Uint8Array = nothing;
   #at = 0;
   /** Buffers the start of a frame that spans several pieces. Only the first `#begunBytes` bytes are valid. */
@@ -183,7 +161,7 @@ export class FrameReader {
       return null;
     }
     this.#at += length;
-    return decodeFrame(bytes, start, start + length, this.version);
+    return decodeFrame(bytes, start, start + length);
   }
 
   /** Removes up to `maxBytes` that follow the last frame from the current piece. */
@@ -202,7 +180,7 @@ export class FrameReader {
     const bytes = this.#begun;
     this.#begun = nothing;
     this.#begunBytes = 0;
-    return decodeFrame(bytes, 0, length, this.version);
+    return decodeFrame(bytes, 0, length);
   }
 
   /** Appends bytes from the current piece to the buffered partial frame, until the buffer holds `length` bytes or the piece is used up. */
@@ -236,14 +214,20 @@ const nothing = new Uint8Array(0);
 
 const helloKind = 0;
 
-function decodeFrame(bytes: Uint8Array, start: number, end: number, version: number): Frame {
+function decodeFrame(bytes: Uint8Array, start: number, end: number): Frame {
   const body = start + headerBytes;
   if (checksum(bytes, body, end) !== u32At(bytes, start + 4)) {
     throw new ChaosError('malformed', 'a frame with a wrong checksum');
   }
   const reader = new ByteReader(bytes, body, end);
-  const isGreeting = bytes[body] === helloKind && reader.remaining > 4;
-  const frame = frameCodec(isGreeting ? u32At(bytes, body + 1) : version).read(reader);
+  if (bytes[body] === helloKind && reader.remaining > 4) checkVersion(u32At(bytes, body + 1));
+  const frame = frameCodec.read(reader);
   reader.finish();
   return frame;
+}
+
+function checkVersion(version: number): void {
+  if (version === protocolVersion) return;
+  const message = `protocol version ${version}, but this program supports only ${protocolVersion}`;
+  throw new ChaosError(version > protocolVersion ? 'newer-version' : 'malformed', message);
 }

@@ -3,7 +3,7 @@ import { type Clock, nowMs, type Timer } from '../../base/ports/clock.ts';
 import type { Connection } from '../../base/ports/network.ts';
 import type { NoticeCode, Refusal } from '../notices.ts';
 import type { NodeId } from '../protocol/messages.ts';
-import { encodeFrame, type Frame, FrameReader, type KnownDirectories, newestVersion } from './frames.ts';
+import { encodeFrame, type Frame, FrameReader, type KnownDirectories, protocolVersion } from './frames.ts';
 import { greetingTimeoutMs, maxFrameBytes, maxGreetingBytes, maxUnreadAnswerBytes, pingIntervalMs } from './limits.ts';
 import { type Greeting, shownName } from './roster.ts';
 
@@ -27,7 +27,7 @@ export interface InboundEvents {
   ended(connection: InboundConnection): void;
 }
 
-const understood: Frame = { kind: 'understands', newest: newestVersion };
+const understood: Frame = { kind: 'understands', newest: protocolVersion };
 
 /** A connection opened by another node. It is closed on a malformed or unexpected frame. */
 export class InboundConnection {
@@ -159,7 +159,6 @@ export class InboundConnection {
       return;
     }
     const { kind, version, ...greeting } = frame;
-    this.#reader.version = version;
     this.#write(understood);
     const refusal = this.#foreignCertificate(frame.from) ?? this.#events.introduced(greeting, this);
     if (refusal !== null) {
@@ -202,7 +201,7 @@ export class InboundConnection {
   }
 
   #write(frame: Frame): void {
-    if (!this.#ended) this.#connection.write(encodeFrame(frame, this.#reader.version));
+    if (!this.#ended) this.#connection.write(encodeFrame(frame));
   }
 
   #reject(who: string, code: NoticeCode = 'bad-connection'): void {

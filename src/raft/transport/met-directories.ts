@@ -188,7 +188,7 @@ export class MetDirectories {
  * is accepted.
  */
 function mayKnow(boot: number, startIds: readonly number[], start: NodeStart | null): boolean {
-  if (start === null || startIds.length === 0) return boot >= (start?.count ?? 0);
+  if (start === null) return true;
   const place = startIds.length - 1 - (boot - start.count);
   return place < 0 || startIds[place] === start.id;
 }

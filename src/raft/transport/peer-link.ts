@@ -4,7 +4,7 @@ import type { Clock, Timer } from '../../base/ports/clock.ts';
 import { type Address, type Connection, formatAddress, type Network } from '../../base/ports/network.ts';
 import type { NoticeCode, Refusal } from '../notices.ts';
 import type { NodeId } from '../protocol/messages.ts';
-import { encodeFrame, type Frame, FrameReader, type KnownDirectories, newestVersion, oldestVersion } from './frames.ts';
+import { encodeFrame, type Frame, FrameReader, type KnownDirectories, protocolVersion } from './frames.ts';
 import {
   farewellTimeoutMs,
   type LinkTimeouts,
@@ -44,9 +44,6 @@ export class PeerLink {
   /** The index of the current address in `#addresses`. */
   #turn = 0;
   #connection: Connection | null = null;
-  #version = newestVersion;
-  /** The protocol version for the next connection. It is the newest one unless the peer has just asked for an older one. */
-  #nextVersion = newestVersion;
   #phase: 'waiting' | 'connecting' | 'greeting' | 'open' | 'stopped' = 'waiting';
   readonly #queue: SendQueue;
   #flushIsDue = false;
@@ -84,7 +81,7 @@ export class PeerLink {
     return this.#outage.troubles;
   }
 
-  /** Queues an encoded `message` frame, which is the same in both protocol versions. Returns false if the queue is full. */
+  /** Queues an encoded `message` frame. Returns false if the queue is full. */
   send(frame: Uint8Array, isUrgent: boolean): boolean {
     if (this.#left !== null || this.#phase === 'stopped') return false;
     if (!this.#queue.add(frame, isUrgent, this.#connection?.bufferedBytes ?? 0)) return false;
@@ -151,12 +148,8 @@ export class PeerLink {
     this.#retry?.cancel();
     this.#phase = 'connecting';
     this.#refused = false;
-    this.#version = this.#nextVersion;
-    // The peer may be upgraded before the connection after this one.
-    this.#nextVersion = newestVersion;
-    this.#queue.reset(this.#version);
+    this.#queue.reset();
     const reader = new FrameReader(maxAnswerBytes);
-    reader.version = this.#version;
     const { connectMs } = this.#ports.timeouts;
     const current = (): boolean => connection === this.#connection;
     this.#outage.attempts(this.#place(), unfinished.connecting);
@@ -193,7 +186,7 @@ export class PeerLink {
       return;
     }
     this.#phase = 'greeting';
-    connection.write(encodeFrame({ kind: 'hello', version: this.#version, ...this.#ports.greeting() }));
+    connection.write(encodeFrame({ kind: 'hello', version: protocolVersion, ...this.#ports.greeting() }));
     this.#expectAnswer(this.#ports.timeouts.silenceMs);
     this.#pingLater(connection);
   }
@@ -217,17 +210,11 @@ export class PeerLink {
     } else connection.close();
   }
 
-  /**
-   * Handles the peer's reply stating the newest protocol version it understands. If this node's greeting used a newer version, the peer closes the
-   * connection, and the next greeting uses the peer's version.
-   */
+  /** Handles the peer's reply stating the newest protocol version it understands. If that is too old, the peer closes the connection. */
   #onUnderstood(newest: number): void {
-    if (newest >= this.#version) return;
-    if (newest >= oldestVersion) this.#nextVersion = newest;
-    else {
-      const remedy = `upgrade it first to one that understands version ${oldestVersion}`;
-      this.#onRefusal(`does not speak to ${this.#where()}, whose program is too old: ${remedy}`, 'refused');
-    }
+    if (newest >= protocolVersion) return;
+    const remedy = `upgrade it first to one that understands version ${protocolVersion}`;
+    this.#onRefusal(`does not speak to ${this.#where()}, whose program is too old: ${remedy}`, 'refused');
   }
 
   #onPong(connection: Connection, pong: Frame & { kind: 'pong' }): void {

@@ -1,6 +1,6 @@
 import { present } from '../../base/assert.ts';
 import { type Clock, nowMs } from '../../base/ports/clock.ts';
-import { encodeFrame, type FragmentPosition, hasFlowControl, newestVersion } from './frames.ts';
+import { encodeFrame, type FragmentPosition } from './frames.ts';
 import { maxWaitingBytes, pingIntervalMs } from './limits.ts';
 import { SendWindow } from './send-window.ts';
 
@@ -26,7 +26,6 @@ export class SendQueue {
   readonly #saturated: (what: string) => void;
   readonly #urgent: Lane = { frames: [], bytes: 0 };
   readonly #ordered: Lane = { frames: [], bytes: 0 };
-  #version = newestVersion;
   #window: SendWindow;
   /** The number of the last frame that was split, and how much of the first ordered frame has been sent in fragments. */
   #stream = 0;
@@ -57,8 +56,7 @@ export class SendQueue {
   }
 
   /** Prepares for a new connection. */
-  reset(version: number): void {
-    this.#version = version;
+  reset(): void {
     this.#window = new SendWindow(this.#queueDelayMs);
   }
 
@@ -84,7 +82,7 @@ export class SendQueue {
   take(isLast: boolean): Uint8Array[][] {
     const writes: Uint8Array[][] = [];
     const { frames } = this.#ordered;
-    const isPaced = hasFlowControl(this.#version) && !isLast;
+    const isPaced = !isLast;
     const isBacklogged = this.isBacklogged;
     const urgent = this.#urgent.frames;
     while (urgent.length > framesPerWrite) writes.push(urgent.splice(0, framesPerWrite));
@@ -113,7 +111,7 @@ export class SendQueue {
     const bytes = Math.min(maxBytes, frame.length - offset);
     this.#offset = (offset + bytes) % frame.length;
     this.#ordered.bytes -= bytes;
-    if (hasFlowControl(this.#version)) this.#window.sent(bytes);
+    this.#window.sent(bytes);
     if (bytes === frame.length) return [frame];
     if (offset === 0) this.#stream = this.#nextStream();
     return [
@@ -152,7 +150,7 @@ export class SendQueue {
   }
 
   #ping(isBacklogged: boolean): Uint8Array {
-    const sequence = hasFlowControl(this.#version) ? this.#window.ping(nowMs(this.#clock), isBacklogged) : 0;
-    return encodeFrame({ kind: 'ping', sequence }, this.#version);
+    const sequence = this.#window.ping(nowMs(this.#clock), isBacklogged);
+    return encodeFrame({ kind: 'ping', sequence });
   }
 }
