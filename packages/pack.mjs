@@ -1,14 +1,20 @@
 // Makes the tarballs of all packages: `npm run packages`, or `node packages/pack.mjs FOLDER` for another folder than this one.
 // There is one tree of sources. The package of a part has the files that its entry in the main package.json reaches.
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { isBuiltin } from 'node:module';
 import { tmpdir } from 'node:os';
-import { dirname, join, relative, resolve } from 'node:path';
+import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { rolldown } from 'rolldown';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const main = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-const parts = ['raft', 'checker', 'model', 'simulator'];
+/** The parts that are also packages. `workers` are the modules that threads load by URL, which no import reaches. */
+const parts = {
+  raft: { workers: ['dist/raft/thread/member-thread.js'] },
+  checker: { workers: [] },
+};
 
 // Makes the files of an empty PostgreSQL server, which are published because that takes seconds.
 const { keepEmptyServer } = await import('../dist/simulator/databases/postgres/data.js');
@@ -16,10 +22,10 @@ await keepEmptyServer();
 
 const target = resolve(process.argv[2] ?? join(root, 'packages'));
 pack(root);
-for (const part of parts) {
+for (const part of Object.keys(parts)) {
   const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-package-'));
   try {
-    assemble(part, folder);
+    await assemble(part, folder);
     pack(folder);
   } finally {
     rmSync(folder, { recursive: true });
@@ -30,11 +36,20 @@ function pack(folder) {
   execFileSync('npm', ['pack', '--silent', '--pack-destination', target], { cwd: folder, stdio: 'inherit' });
 }
 
-function assemble(part, folder) {
+async function assemble(part, folder) {
   const source = join(root, 'packages', part);
   const entry = main.exports[`./${part}`];
-  const { files, packages } = reached([...Object.values(entry.import), ...Object.values(entry.require)]);
-  for (const file of [...files, 'types/package.json', 'LICENSE']) write(file, readFileSync(join(root, file), 'utf8'));
+  const code = await moduleGraph([entry.import.default, ...parts[part].workers]);
+  const declarations = declarationFiles(entry.import.types);
+  const files = [
+    ...code.files,
+    ...declarations,
+    entry.require.default,
+    'commonjs/load.cjs',
+    'types/package.json',
+    'LICENSE',
+  ];
+  for (const file of files) write(file, readFileSync(join(root, file), 'utf8'));
 
   const readme = readFileSync(join(source, 'README.md'), 'utf8');
   const documents = new Map([[join(source, 'README.md'), 'README.md']]);
@@ -56,39 +71,46 @@ function assemble(part, folder) {
     types: entry.require.types,
     exports: { '.': entry, './package.json': './package.json' },
     sideEffects: main.sideEffects,
-    dependencies: Object.fromEntries(packages.map((name) => [name, versionOf(name)])),
+    dependencies: Object.fromEntries(code.packages.map((name) => [name, versionOf(name)])),
   };
   write('package.json', `${JSON.stringify(manifest, null, 2)}\n`);
 
   /** In its own package a part is not called `raft-chaos/raft`, but `@raft-chaos/raft`. */
   function write(file, text) {
-    const names = new RegExp(`(?<![@\\w/-])raft-chaos/(?=(${parts.join('|')})\\b)`, 'g');
+    const names = new RegExp(`(?<![@\\w/-])raft-chaos/(?=(${Object.keys(parts).join('|')})\\b)`, 'g');
     mkdirSync(dirname(join(folder, file)), { recursive: true });
     writeFileSync(join(folder, file), text.replaceAll(names, '@raft-chaos/'));
   }
 }
 
-/** The files that these name, directly or not, and the packages that they import. A worker's file is named by a string only. */
-function reached(entries) {
-  const files = new Set();
+/** Returns the modules that the entries import, directly or not, and the packages that those import. */
+async function moduleGraph(entries) {
+  const files = [];
   const packages = new Set();
-  const waiting = entries.map((entry) => join(root, entry));
-  for (let path = waiting.pop(); path !== undefined; path = waiting.pop()) {
-    if (files.has(path)) continue;
-    files.add(path);
-    const text = readFileSync(path, 'utf8');
-    for (const [, name] of text.matchAll(/'(\.\.?\/[^'\s]+)'/g)) {
-      const named = join(dirname(path), name);
-      const file = /\.d\.m?ts$/.test(path) ? named.replace(/\.[jt]s$/, '.d.ts') : named;
-      if (existsSync(file) && statSync(file).isFile()) waiting.push(file);
-    }
-    for (const [, name] of text.matchAll(
-      /^(?:import|export|\}).* from '((?:@[\w.-]+\/)?[\w-][\w.-]*)(?:\/[^']*)?';$/gm,
-    )) {
-      packages.add(name);
-    }
-  }
-  return { files: [...files].map((path) => relative(root, path)), packages: [...packages] };
+  const build = await rolldown({
+    cwd: root,
+    input: entries.map((entry) => join(root, entry)),
+    platform: 'node',
+    // The modules are published unbundled, so Node.js loads even those of which nothing is used.
+    treeshake: false,
+    external: (specifier) => {
+      if (specifier.startsWith('.') || isAbsolute(specifier)) return false;
+      if (!isBuiltin(specifier)) packages.add(specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/'));
+      return true;
+    },
+    plugins: [{ name: 'list-modules', load: (path) => void files.push(relative(root, path)) }],
+  });
+  await build.generate();
+  await build.close();
+  return { files, packages: [...packages].sort() };
+}
+
+/** Returns the declaration files that an entry needs. The compiler lists them, because a bundler does not follow type imports. */
+function declarationFiles(entry) {
+  const args = ['--ignoreConfig', '--listFilesOnly', '--module', 'nodenext', '--types', '', entry];
+  const listing = execFileSync('npm', ['run', '--silent', 'tsc', '--', ...args], { cwd: root, encoding: 'utf8' });
+  const paths = listing.trim().split('\n');
+  return paths.map((path) => relative(root, resolve(root, path))).filter((path) => path.startsWith('types/'));
 }
 
 function versionOf(name) {

@@ -1,5 +1,5 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -16,13 +16,13 @@ const tool = (path: string) => join(root, 'node_modules', path);
 const parts = [
   { part: 'raft', member: 'Raft', brings: ['@raft-chaos/raft', 'pure-rand'] },
   { part: 'checker', member: 'checkCounter', brings: ['@raft-chaos/checker'] },
-  { part: 'model', member: 'raftModel', brings: ['@raft-chaos/model', 'pure-rand'] },
-  { part: 'simulator', member: 'memoryWorld', brings: ['@raft-chaos/simulator', 'pure-rand'] },
 ];
+
+const subpaths = [...parts, { part: 'model', member: 'raftModel' }, { part: 'simulator', member: 'memoryWorld' }];
 
 const entries = {
   'raft-chaos': 'runChaos',
-  ...Object.fromEntries(parts.map(({ part, member }) => [`raft-chaos/${part}`, member])),
+  ...Object.fromEntries(subpaths.map(({ part, member }) => [`raft-chaos/${part}`, member])),
 };
 
 it.each(Object.entries(entries))(
@@ -116,9 +116,30 @@ describe.runIf(isLong)('as npm installs them', () => {
   it('an error of one package is known to the others', () => {
     const project = mkdtempSync(join(folder, 'errors-'));
     writeFileSync(join(project, 'package.json'), '{}');
-    for (const part of ['raft', 'simulator']) install(project, part);
+    install(project, 'raft');
+    symlinkSync(root, join(project, 'node_modules/raft-chaos'));
     writeFileSync(join(project, 'full-disk.mjs'), fullDisk);
     expect(print(project, 'full-disk.mjs')).toBe('true ENOSPC\n');
+  });
+
+  it('the package of Raft has the module of its worker thread', async () => {
+    const project = mkdtempSync(join(folder, 'thread-'));
+    writeFileSync(join(project, 'package.json'), '{}');
+    install(project, 'raft');
+    writeFileSync(join(project, 'thread.mjs'), await atFreePorts(inWorkerThread));
+    expect(print(project, 'thread.mjs')).toBe('1\n');
+  });
+
+  it('the examples of raft-chaos/simulator compile, and print what they say', () => {
+    const project = userProject(mkdtempSync(join(folder, 'simulator-')), []);
+    const page = readFileSync(join(root, 'docs/simulator-library.md'), 'utf8');
+    const examples = [...page.matchAll(/```ts\n(.*?)```/gs)].map(([, code = '']) => code);
+    expect(examples).not.toHaveLength(0);
+    for (const example of examples) {
+      writeFileSync(join(project, 'example.mts'), example);
+      expect(print(project, tool('typescript-native/bin/tsc'), ...withoutNode, 'example.mts')).toBe('');
+      expect(print(project, 'example.mjs').trimEnd()).toBe(/^console\.log\(.*\/\/ (.*)$/m.exec(example)?.[1]);
+    }
   });
 
   function tarballOf(part: string): string {
@@ -143,10 +164,10 @@ function codeIn(page: string): string[] {
   return [...page.matchAll(/```.*?```/gs)].map(([code]) => code.replaceAll('@raft-chaos/', 'raft-chaos/'));
 }
 
-/** The disk of `@raft-chaos/simulator` is full under a node of `@raft-chaos/raft`. */
+/** The disk of `raft-chaos/simulator` is full under a node of `@raft-chaos/raft`. */
 const fullDisk = `
 import { ChaosError, Raft } from '@raft-chaos/raft';
-import { memoryWorld, promised } from '@raft-chaos/simulator';
+import { memoryWorld, promised } from 'raft-chaos/simulator';
 
 const world = memoryWorld(42);
 const host = world.host('n1');
@@ -158,6 +179,15 @@ const failed = promised(world.clock, async (done) => {
 });
 const error = await world.clock.drive(failed);
 console.log(error instanceof ChaosError, error.code);
+`;
+
+const inWorkerThread = `
+import { Raft } from '@raft-chaos/raft';
+
+const raft = new Raft({ peers: { n1: '127.0.0.1:7000' }, self: 'n1', path: 'data', thread: true });
+await raft.start();
+console.log((await raft.broadcast(new Uint8Array(1))).position);
+await raft.stop();
 `;
 
 /** Without the types of Node, and with a look at those of the package itself. */
@@ -213,8 +243,8 @@ const page = readFileSync(join(root, 'docs/your-own-system.md'), 'utf8');
 const [, example = ''] = /```ts\n(import \{ test \} from 'node:test';.*?)```/s.exec(page) ?? [];
 const chaosTest = `
 ${example.replace("system: './etcd.ts'", "backend: 'sim', nodes: 3").replace('20s', '1s')}
-${parts.map(({ part, member }) => `import { ${member} } from 'raft-chaos/${part}';`).join('\n')}
-for (const part of [${parts.map(({ member }) => member)}]) if (typeof part !== 'function') throw new Error('a part is missing');
+${subpaths.map(({ part, member }) => `import { ${member} } from 'raft-chaos/${part}';`).join('\n')}
+for (const part of [${subpaths.map(({ member }) => member)}]) if (typeof part !== 'function') throw new Error('a part is missing');
 `;
 
 /** The output of a program of Node, with its errors. */
