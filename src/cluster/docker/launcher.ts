@@ -111,7 +111,7 @@ const calls = {
   timers: ['clock_nanosleep', 'timerfd_settime', 'timer_settime'],
 };
 
-/** The upper half of the sixth argument of a wait that `node-image/clock-faults.pl` has corrected. */
+/** The upper half of the sixth argument of a wait that `node-image/lib/Agent/Clock.pm` has corrected. */
 const correctedMark = 0x72616674;
 
 /** Builds the seccomp filter as classic BPF. */

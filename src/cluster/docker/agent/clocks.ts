@@ -17,7 +17,7 @@ import { isInside, isShifted, mappingOf, type PatchPart, patchOf, peek, poke, re
  * kernel maps into every process. The agent patches those functions with the code in `node-image/machine-code`. Programs that make the system call
  * directly and 32-bit programs still see the true time.
  *
- * If the launcher has started the node, `node-image/clock-faults.pl` patches new programs and corrects waits until a point in time. Otherwise the
+ * If the launcher has started the node, `node-image/lib/Agent/Clock.pm` patches new programs and corrects waits until a point in time. Otherwise the
  * agent polls for both: it patches new programs a little late, and can only report such waits.
  */
 export interface NodeClocks {

@@ -95,10 +95,7 @@ export function imageCopies(
 
 export const nodeImageFolder = join(dirname(builtFolder), 'node-image');
 
-const helperFiles = [
-  ...['machine-code', 'system-calls.txt', 'system-calls.pl'],
-  ...['clock-faults.pl', 'delays.pl', 'disk-faults.pl', 'slow-links.pl'],
-];
+const helperFiles = ['machine-code', 'system-calls.txt', 'lib', 'disk-faults.pl', 'slow-links.pl'];
 
 function agentContext(): Promise<BuildContext> {
   return contextOf(join(nodeImageFolder, 'agent.Dockerfile'), {

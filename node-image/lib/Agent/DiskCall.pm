@@ -1,0 +1,106 @@
+# Decodes an intercepted system call: which file it affects, and which bytes it will change.
+package Agent::DiskCall;
+
+use strict;
+use warnings;
+use Exporter qw(import);
+use Fcntl qw(O_APPEND O_DSYNC);
+use List::Util qw(pairvalues sum0);
+use Agent::Files qw(read_file read_memory);
+
+our @EXPORT_OK = qw(file_of kind_of write_of);
+
+use constant {
+  PATH_MAX         => 4096,
+  SIZEOF_IOVEC     => 16,
+  RWF_DSYNC        => 2,
+  RWF_SYNC         => 4,
+  CURRENT_POSITION => ~0,    # The offset -1 of pwritev2.
+};
+
+my %kind_by_name = (
+  (map { $_ => 'write' } qw(write pwrite64 writev fallocate pwritev copy_file_range pwritev2)),
+  (map { $_ => 'fdatasync' } qw(msync fsync fdatasync sync syncfs)),
+  (map { $_ => 'truncate' } qw(truncate ftruncate)),
+  (map { $_ => 'rename' } qw(rename renameat renameat2)),
+  (map { $_ => 'remove' } qw(unlink unlinkat)),
+);
+
+# The index of the path argument, for calls that take a path instead of a file descriptor.
+my %path_argument = (truncate => 0, rename => 1, renameat => 3, renameat2 => 3, unlink => 0, unlinkat => 1);
+
+# Returns the kind of disk operation as rules name it, or undef if this is not a disk call.
+sub kind_of {
+  my ($call) = @_;
+  return $kind_by_name{ $call->{name} };
+}
+
+# Returns the path of the affected file as the node sees it. For an open file, also returns a link in /proc through which this process can open it.
+sub file_of {
+  my ($call) = @_;
+  my ($thread, $name, $args) = @{$call}{qw(thread name args)};
+  return '/'                               if $name eq 'sync' || $name eq 'syncfs';
+  return _mapped_file($thread, $args->[0]) if $name eq 'msync';
+  if (defined $path_argument{$name}) {
+    my ($path) = read_memory($thread, $args->[ $path_argument{$name} ], PATH_MAX) =~ /^([^\0]*)/;
+    return $path =~ m{^/} ? $path : "/$path";
+  }
+  my $link = "/proc/$thread/fd/" . _descriptor_of($call);
+  return (readlink($link), $link);
+}
+
+sub _descriptor_of {
+  my ($call) = @_;
+  return $call->{args}[ $call->{name} eq 'copy_file_range' ? 2 : 0 ];
+}
+
+sub _mapped_file {
+  my ($thread, $address) = @_;
+  no warnings 'portable';    ## no critic (ProhibitNoWarnings) -- addresses have 64 bits
+  for my $line (split /\n/, read_file("/proc/$thread/maps")) {
+    my ($start, $end, $path) = $line =~ /^(\w+)-(\w+)(?: \S+){4} +(.*)/ or next;
+    return ($path, "/proc/$thread/root$path") if hex($start) <= $address && $address < hex($end);
+  }
+  return;
+}
+
+# Describes the change that a write or ftruncate is about to make. Returns nothing for other calls, and for anything but a regular file.
+# `file` is the device and inode, `size` is the size before the call, and `is_synced` is true for a synchronous write.
+sub write_of {
+  my ($call, $link) = @_;
+  my $name = $call->{name};
+  return if kind_of($call) ne 'write' && $name ne 'ftruncate';
+  my ($device, $inode, $size) = (stat $link)[0, 1, 7];
+  return if !defined $device || !-f _;
+  my $fdinfo = read_file("/proc/$call->{thread}/fdinfo/" . _descriptor_of($call));
+  my ($position, $octal_flags) = $fdinfo =~ /pos:\s*(\d+)\s+flags:\s*(\d+)/ or return;
+  my $flags = oct $octal_flags;
+  my ($offset, $length) = _range_of($call);
+  my $has_data = $name ne 'ftruncate' && $name ne 'fallocate';
+  return {
+    file        => "$device:$inode",
+    offset      => $has_data && $flags & O_APPEND ? $size : $offset // $position,
+    length      => $length,
+    size        => $size,
+    has_data    => $has_data,
+    is_truncate => $name eq 'ftruncate',
+    is_synced   => $flags & O_DSYNC || $name eq 'pwritev2' && $call->{args}[5] & (RWF_DSYNC | RWF_SYNC),
+  };
+}
+
+# Returns the offset and length in a call's arguments. The offset is undef if the call writes at the file position.
+sub _range_of {
+  my ($call) = @_;
+  my ($thread, $name, $args) = @{$call}{qw(thread name args)};
+  return (undef, $args->[2]) if $name eq 'write';
+  return @{$args}[3, 2]      if $name eq 'pwrite64';
+  return @{$args}[2, 3]      if $name eq 'fallocate';
+  return ($args->[1], 0)     if $name eq 'ftruncate';
+  if ($name eq 'copy_file_range') {
+    return ($args->[3] ? scalar unpack('Q', read_memory($thread, $args->[3], 8)) : undef, $args->[4]);
+  }
+  my $length = sum0 pairvalues unpack 'Q*', read_memory($thread, $args->[1], SIZEOF_IOVEC * $args->[2]);
+  return ($name eq 'writev' || $args->[3] == CURRENT_POSITION ? undef : $args->[3], $length);
+}
+
+1;

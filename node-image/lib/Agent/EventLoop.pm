@@ -1,0 +1,34 @@
+# What the main loops of both helpers share: waiting for input, and responding to the agent's requests.
+package Agent::EventLoop;
+
+use strict;
+use warnings;
+use Exporter qw(import);
+use List::Util qw(max);
+
+our @EXPORT_OK = qw(serve_requests wait_readable);
+
+# Waits for input, for at most `$timeout_s` if that is defined. Returns a function that tells whether a handle is readable.
+sub wait_readable {
+  my ($timeout_s, @handles) = @_;
+  my $bits = '';
+  vec($bits, fileno $_, 1) = 1 for @handles;
+  $bits = '' if select($bits, undef, undef, defined $timeout_s ? max(0, $timeout_s) : undef) <= 0;
+  return sub { vec $bits, fileno shift, 1 };
+}
+
+my $unread = '';
+
+# Reads from standard input. For each complete line, calls the handler that its first word names with the other words, and prints the result as one
+# line. Returns false at the end of the input.
+sub serve_requests {
+  my ($handlers) = @_;
+  sysread STDIN, $unread, 65_536, length $unread or return 0;
+  while ($unread =~ s/^(.*)\n//) {
+    my ($request, @args) = split ' ', $1;
+    print $handlers->{$request}->(@args), "\n";
+  }
+  return 1;
+}
+
+1;

@@ -1,0 +1,65 @@
+# Receives and responds to the system calls that the launcher's seccomp filter intercepts. See seccomp_unotify(2).
+package Agent::Seccomp;
+
+use strict;
+use warnings;
+use Agent::Syscall qw(make_syscall open_descriptor syscall_name);
+
+use constant {
+  SECCOMP_GET_ACTION_AVAIL         => 2,
+  SECCOMP_RET_USER_NOTIF           => 0x7fc00000,
+  SECCOMP_IOCTL_NOTIF_RECV         => 0xc0502100,
+  SECCOMP_IOCTL_NOTIF_SEND         => 0xc0182101,
+  SECCOMP_USER_NOTIF_FLAG_CONTINUE => 1,
+  SIZEOF_SECCOMP_NOTIF             => 80,
+};
+
+# Dies if the kernel lacks a feature that this module needs.
+sub check_kernel {
+  make_syscall('seccomp', SECCOMP_GET_ACTION_AVAIL, 0, pack 'L', SECCOMP_RET_USER_NOTIF) == 0
+    or die "seccomp user notifications: $!\n";
+  _copy_descriptor($$, 0);
+  return;
+}
+
+# Takes the listener from a waiting launcher, which holds it until it executes the node's program. Returns nothing if no launcher is waiting.
+# The result has the launcher's `pid`, a `pidfd` that becomes readable when that process exits, and the `listener` handle.
+sub attach {
+  my ($class) = @_;
+  for my $process (grep { (readlink("$_/exe") // '') eq '/raft-chaos-launch' } glob '/proc/[0-9]*') {
+    my ($link) = grep { (readlink($_) // '') =~ /seccomp/ } glob "$process/fd/*" or next;
+    my ($pid, $descriptor) = $link =~ /(\d+)/g;
+    my ($pidfd, $listener) = eval { _copy_descriptor($pid, $descriptor) };
+    return bless { pid => $pid, pidfd => $pidfd, listener => $listener }, $class if $listener;
+    chomp(my $error = $@);
+    die "$error\n" if !$!{ESRCH} && !$!{EBADF};
+  }
+  return;
+}
+
+# Returns a pidfd for a process, and a copy of one of its file descriptors.
+sub _copy_descriptor {
+  my ($pid, $descriptor) = @_;
+  my $pidfd = open_descriptor('pidfd_open', $pid + 0, 0);
+  return ($pidfd, open_descriptor('pidfd_getfd', fileno $pidfd, $descriptor + 0, 0));
+}
+
+# Returns the next intercepted call, or nothing if it has been interrupted in the meantime.
+sub receive {
+  my ($self) = @_;
+  my $notification = "\0" x SIZEOF_SECCOMP_NOTIF;
+  ioctl $self->{listener}, SECCOMP_IOCTL_NOTIF_RECV, $notification or return;
+  my ($id, $thread, undef, $number, undef, undef, @args) = unpack 'QLLlLQQ6', $notification;
+  return { id => $id, thread => $thread, name => syscall_name($number), args => \@args };
+}
+
+# Completes a call without executing it. It fails with `$errno`, or succeeds if that is 0. Without an errno, the kernel executes the call.
+sub respond {
+  my ($self, $call, $errno) = @_;
+  my $response = pack 'Qqll', $call->{id}, 0, defined $errno ? (-$errno, 0) : (0, SECCOMP_USER_NOTIF_FLAG_CONTINUE);
+  # This fails if the process has exited, which is harmless.
+  ioctl $self->{listener}, SECCOMP_IOCTL_NOTIF_SEND, $response;
+  return;
+}
+
+1;

@@ -1,0 +1,76 @@
+# Records the bytes that unsynced writes overwrite, so that a power loss can roll those writes back.
+package Agent::UndoLog;
+
+use strict;
+use warnings;
+use List::Util qw(min);
+use Agent::Files qw(pread pwrite);
+
+use constant SECTOR_BYTES => 512;
+
+# `$random` returns numbers from 0 (inclusive) to 1 (exclusive).
+sub new {
+  my ($class, $random) = @_;
+  return bless { files => {}, random => $random // sub { rand } }, $class;
+}
+
+# Call this before the write is executed. `$write` is the result of Agent::DiskCall::write_of, and `$handle` is open for reading and writing.
+sub add {
+  my ($self, $handle, $write) = @_;
+  my ($file, $offset, $length, $size) = @{$write}{qw(file offset length size)};
+  # A synchronous write makes the whole file durable here, which a real disk may also do. So durable data is never rolled back.
+  return $self->mark_synced($file) if $write->{is_synced};
+  my $end = $write->{is_truncate} ? $size : min($offset + $length, $size);
+  my $old_bytes = $end > $offset ? pread($handle, $offset, $end - $offset) : '';
+  my $log = $self->{files}{$file} //= { handle => $handle, entries => [] };
+  push @{ $log->{entries} }, { offset => $offset, length => $length, old_bytes => $old_bytes, old_size => $size };
+  return;
+}
+
+sub is_dirty {
+  my ($self, $file) = @_;
+  return exists $self->{files}{$file};
+}
+
+sub mark_synced {
+  my ($self, $file) = @_;
+  delete $self->{files}{$file};
+  return;
+}
+
+sub clear {
+  my ($self) = @_;
+  $self->{files} = {};
+  return;
+}
+
+# Rolls back all unsynced writes, except that the first one of each file may be torn. Returns the numbers of lost and of torn writes.
+sub roll_back {
+  my ($self) = @_;
+  my ($lost, $torn) = (0, 0);
+  for my $log (values %{ $self->{files} }) {
+    my ($handle, $entries) = @{$log}{qw(handle entries)};
+    my $surviving = $self->_surviving_prefix($handle, $entries->[0]);
+    for my $entry (reverse @{$entries}) {
+      pwrite($handle, $entry->{offset}, $entry->{old_bytes}) if length $entry->{old_bytes};
+      truncate $handle, $entry->{old_size};
+    }
+    $lost += @{$entries};
+    next if !length $surviving;
+    pwrite($handle, $entries->[0]{offset}, $surviving);
+    $lost--;
+    $torn++;
+  }
+  $self->clear;
+  return ($lost, $torn);
+}
+
+# Returns the part of a write that reached the disk: up to a random sector boundary within it, or nothing in at least half of all cases.
+sub _surviving_prefix {
+  my ($self, $handle, $entry) = @_;
+  my ($offset, $length) = @{$entry}{qw(offset length)};
+  my $boundary = int(($offset + $self->{random}->() * 2 * $length) / SECTOR_BYTES) * SECTOR_BYTES;
+  return $boundary > $offset && $boundary < $offset + $length ? pread($handle, $offset, $boundary - $offset) : '';
+}
+
+1;
