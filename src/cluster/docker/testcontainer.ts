@@ -11,46 +11,39 @@ export interface ContainerSettings {
   readonly archives: readonly { readonly tar: NodeJS.ReadableStream; readonly target: string }[];
 }
 
-/** Private members of a `testcontainers` container object. They have existed since version 10. */
-interface Inside {
-  readonly createOpts: Docker.ContainerCreateOptions;
-  readonly hostConfig: Docker.HostConfig;
-  readonly archivesToCopy: readonly { readonly tar: NodeJS.ReadableStream; readonly target: string }[];
-  readonly createArchiveToCopyToContainer: () => Promise<NodeJS.ReadableStream & { finalize(): unknown }>;
-  startContainer: () => Promise<never>;
-  reuse: boolean;
-}
-
 /**
- * Extracts the settings from a `testcontainers` container object. Ready-made containers such as `RedisContainer` finalize their settings only in
- * `start`. So this calls `start`, and aborts it just before the container would be created. As a side effect, the image is pulled.
+ * Extracts the settings from a `testcontainers` container object. The harness creates the container itself, because testcontainers cannot share a PID
+ * namespace. Modules such as `RedisContainer` finalize their settings only in `start`. So this calls `start`, which also pulls the image, and aborts
+ * it in the lifecycle callback `beforeContainerCreated`.
+ *
+ * testcontainers has no getters, so members in brackets are not public. The compiler checks their names, and `test/cluster/testcontainer.test.ts`
+ * checks their behavior.
  */
 export async function settingsOf(container: GenericContainer): Promise<ContainerSettings> {
-  const inside = container as unknown as Inside;
-  if (typeof inside.startContainer !== 'function' || typeof inside.createArchiveToCopyToContainer !== 'function') {
+  if (typeof container['createArchiveToCopyToContainer'] !== 'function') {
     throw new ChaosError('unknown-container', 'the system returned no container of testcontainers, version 10 to 12', {
       remedy: 'Return a GenericContainer that is not started, such as `new RedisContainer("redis:7")`.',
     });
   }
   prepareTestcontainers();
   const complete = new Error('the settings are complete');
-  inside.startContainer = () => Promise.reject(complete);
-  inside.reuse = false;
-  await container
-    .withAutoCleanup(false)
-    .start()
-    .catch((thrown: unknown) => {
-      if (thrown !== complete) throw asChaosError(thrown, 'the container of testcontainers cannot be made');
-    });
-  const files = await inside.createArchiveToCopyToContainer();
+  const moduleCallback: (() => Promise<void>) | undefined = Object.getPrototypeOf(container).beforeContainerCreated;
+  container['beforeContainerCreated'] = async () => {
+    await moduleCallback?.call(container);
+    throw complete;
+  };
+  await container.start().catch((thrown: unknown) => {
+    if (thrown !== complete) throw asChaosError(thrown, 'the container of testcontainers cannot be made');
+  });
+  const files: NodeJS.ReadableStream & { finalize(): unknown } = await container['createArchiveToCopyToContainer']();
   files.finalize();
-  const { Image, Cmd, Entrypoint, Env, User, WorkingDir } = inside.createOpts;
+  const { Image, Cmd, Entrypoint, Env, User, WorkingDir } = container['createOpts'];
   // Omit these settings, because the pod controls ports, names and addresses.
-  const { PortBindings, ExtraHosts, NetworkMode, AutoRemove, ...host } = inside.hostConfig;
+  const { PortBindings, ExtraHosts, NetworkMode, AutoRemove, ...host } = container['hostConfig'];
   return {
     create: withoutUndefined({ Image, Cmd, Entrypoint, Env, User, WorkingDir }),
     host,
-    archives: [{ tar: files, target: '/' }, ...inside.archivesToCopy],
+    archives: [{ tar: files, target: '/' }, ...container['archivesToCopy']],
   };
 }
 
