@@ -186,7 +186,7 @@ import { Raft } from '@raft-chaos/raft';
 
 const raft = new Raft({ peers: { n1: '127.0.0.1:7000' }, self: 'n1', path: 'data', thread: true });
 await raft.start();
-console.log((await raft.broadcast(new Uint8Array(1))).position);
+console.log(await raft.broadcast(new Uint8Array(1)));
 await raft.stop();
 `;
 
