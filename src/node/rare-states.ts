@@ -1,7 +1,7 @@
 import type { NoticeCode } from '../raft/notices.ts';
-import { latestConfiguration } from '../raft/protocol/configuration.ts';
+import { isJoint, latestConfiguration } from '../raft/protocol/configuration.ts';
 import type { Event } from '../raft/protocol/events.ts';
-import type { Configuration, Entry, NodeId } from '../raft/protocol/messages.ts';
+import type { Entry, NodeId } from '../raft/protocol/messages.ts';
 import type { Role, State } from '../raft/protocol/state.ts';
 
 /** A single step taken by a node, along with the latest state of every node. */
@@ -187,10 +187,6 @@ function isMember(node: NodeId, state: State): boolean {
 
 function isElected({ before, after }: NodeStep): boolean {
   return after.role.name === 'leader' && before.role.name !== 'leader';
-}
-
-function isJoint(configuration: Configuration): boolean {
-  return configuration.some(({ standing }) => standing !== 'voter' && standing !== 'learner');
 }
 
 /** Whether the step replaced the node's entire log with a snapshot from another node. */

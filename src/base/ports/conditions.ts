@@ -68,6 +68,18 @@ export interface LinkTraffic {
   readonly lostAnswers: number;
 }
 
+export const noTraffic: LinkTraffic = {
+  sent: 0,
+  dropped: 0,
+  messages: 0,
+  lost: 0,
+  duplicated: 0,
+  reordered: 0,
+  delayed: 0,
+  delayedNs: 0,
+  lostAnswers: 0,
+};
+
 export type DiskOperationKind =
   | 'open'
   | 'read'

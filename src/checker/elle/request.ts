@@ -44,11 +44,6 @@ export interface ResolvedOptions {
   readonly asksForModel: boolean;
   /** Whether to check for session anomalies. */
   readonly seeksSessions: boolean;
-  /**
-   * The requested names that are checked by examining each process's session: models such as `read-your-writes`, and anomalies such as
-   * `non-monotonic-reads`.
-   */
-  readonly ofSessions: readonly string[];
   readonly partlyDecided: readonly PartlyDecided[];
   readonly budget: Budget;
 }
@@ -69,7 +64,6 @@ export function resolveRequest({
   const stronger = partlyDecided.map((part) => part.shownBy);
   const forbidden = new Set([...anomaliesRuledOutBy(models), ...withImplying(names)]);
   const asked = new Set<Scope>(['data', ...[...models, ...stronger].map(scopeOfModel), ...names.map(scopeOfAnomaly)]);
-  const ofSessions = [...models.filter(isOfSessions), ...names.filter((name) => sessionAnomalies.includes(name))];
   return {
     budget,
     names: [...models, ...names],
@@ -78,8 +72,7 @@ export function resolveRequest({
     sought: new Set([...forbidden, ...anomaliesRuledOutBy(stronger)]),
     scopes: scopes.filter((scope) => asked.has(scope)),
     asksForModel: models.length > 0,
-    seeksSessions: models.some(isOfSessions) || ofSessions.length > 0,
-    ofSessions,
+    seeksSessions: models.some(isOfSessions) || names.some((name) => sessionAnomalies.includes(name)),
     partlyDecided,
   };
 }

@@ -1,5 +1,11 @@
 import { assert } from '../../base/assert.ts';
-import { type CombinedCondition, combined, type LinkCondition, type LinkTraffic } from '../../base/ports/conditions.ts';
+import {
+  type CombinedCondition,
+  combined,
+  type LinkCondition,
+  type LinkTraffic,
+  noTraffic,
+} from '../../base/ports/conditions.ts';
 import type { Random } from '../../base/random.ts';
 import { drawDelayNs } from './delays.ts';
 
@@ -24,17 +30,7 @@ export class VirtualLink {
   cuts = 0;
   /** The combined conditions of a degraded link. Null if the link is not degraded. */
   degradation: Degradation | null = null;
-  readonly traffic = {
-    sent: 0,
-    dropped: 0,
-    messages: 0,
-    lost: 0,
-    duplicated: 0,
-    reordered: 0,
-    delayed: 0,
-    delayedNs: 0,
-    lostAnswers: 0,
-  } satisfies LinkTraffic;
+  readonly traffic: Record<keyof LinkTraffic, number> = { ...noTraffic };
   /** The ports on `to` that `from` has connected to. */
   readonly ports = new Set<number>();
   /** The time at which a bandwidth-limited link will have finished sending everything queued so far. */

@@ -27,10 +27,6 @@ export class Memo {
     this.#entryWords = headWords + 2 * setWords;
   }
 
-  get entries(): number {
-    return this.#entries;
-  }
-
   /** Memory usage in bytes, including the extra space needed while the table is resized. */
   get bytes(): number {
     return this.#chunks.length * chunkEntries * this.#entryWords * 4 + this.#table.length * 12;

@@ -11,6 +11,7 @@ import { release } from 'node:os';
 import { createInterface } from 'node:readline';
 import { unreachable } from '../../../base/assert.ts';
 import { asChaosError } from '../../../base/errors.ts';
+import { noTraffic } from '../../../base/ports/conditions.ts';
 import { nodeClocks } from './clocks.ts';
 import { tryConnection } from './connection.ts';
 import { nodeDisk } from './disk.ts';
@@ -19,7 +20,7 @@ import { loadMeter } from './load.ts';
 import { nftVersion, packetFilter, removePacketFilter } from './packet-filter.ts';
 import { prober } from './prober.ts';
 import { nodeProcesses } from './processes.ts';
-import { type AgentCalls, type AgentOperation, type AgentReply, type AgentRequest, noTraffic } from './protocol.ts';
+import type { AgentCalls, AgentOperation, AgentReply, AgentRequest } from './protocol.ts';
 import { removeSlowLinks, slowLinks } from './slow-links.ts';
 import { listeningAddresses, outboundAddresses } from './sockets.ts';
 

@@ -167,18 +167,6 @@ export interface LinkFaultsAt {
 
 export const noLinkFaults: LinkFaultsAt = { inbound: [], outbound: [], degraded: {}, duplicated: {} };
 
-export const noTraffic: LinkTraffic = {
-  sent: 0,
-  dropped: 0,
-  messages: 0,
-  lost: 0,
-  duplicated: 0,
-  reordered: 0,
-  delayed: 0,
-  delayedNs: 0,
-  lostAnswers: 0,
-};
-
 export interface DroppedCounts {
   readonly inbound: Readonly<Record<string, number>>;
   readonly outbound: Readonly<Record<string, number>>;

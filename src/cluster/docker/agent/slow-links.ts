@@ -1,9 +1,8 @@
 import { spawnSync } from 'node:child_process';
-import type { CombinedCondition, LinkTraffic } from '../../../base/ports/conditions.ts';
+import { type CombinedCondition, type LinkTraffic, noTraffic } from '../../../base/ports/conditions.ts';
 import { run } from './command.ts';
 import { delayInWords, type Helper, startHelper } from './helper.ts';
 import { serialQueue } from './in-order.ts';
-import { noTraffic } from './protocol.ts';
 
 /**
  * Delays, drops and reorders packets from selected addresses. It can also simulate a lost response, by resetting the connection instead of delivering

@@ -4,10 +4,11 @@ import {
   combined,
   type LinkCondition,
   type LinkTraffic,
+  noTraffic,
 } from '../../../base/ports/conditions.ts';
 import type { DroppedOnLink, Echoes, Link, NetworkFaults, PartitionFaults } from '../../cluster.ts';
 import { CutTable } from '../../cut-table.ts';
-import { type LinkFaultsAt, noTraffic } from '../agent/protocol.ts';
+import type { LinkFaultsAt } from '../agent/protocol.ts';
 import type { AgentLink } from '../agent-link.ts';
 
 /** How long agents wait for probe packets, in milliseconds. Packets that arrive later count as lost. */
