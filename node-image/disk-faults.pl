@@ -220,19 +220,19 @@ STDOUT->autoflush(1);
 print "ready\n";
 while (1) {
   attach_to_launcher() if !$seccomp;
-  finish_due_calls();
-  my $timeout_s   = $seccomp ? min(map { $_->{due} - time } @delayed) : LAUNCHER_POLL_S;
-  my $is_readable = wait_readable($timeout_s, \*STDIN, $clock->{signalfd}, $seccomp ? @{$seccomp}{qw(listener pidfd)} : ());
-  last                   if $is_readable->(\*STDIN) && !serve_requests(\%handlers);
-  $clock->resume_threads if $is_readable->($clock->{signalfd});
-  next                   if !$seccomp;
+  finish_due_calls()   if @delayed;
+  my $timeout_s = $seccomp ? min(map { $_->{due} - time } @delayed) : LAUNCHER_POLL_S;
+  my ($has_request, $has_stopped_threads, $has_call, $has_exited) =
+    wait_readable($timeout_s, \*STDIN, $clock->{signalfd}, $seccomp ? @{$seccomp}{qw(listener pidfd)} : ());
+  last                   if $has_request && !serve_requests(\%handlers);
+  $clock->resume_threads if $has_stopped_threads;
   # Except on recent kernels, the listener does not signal the program's exit while an unreaped child remains, so the pidfd is watched instead.
   # The listener stays open. Otherwise the calls of children that are about to be killed would fail, and they would report a broken disk.
-  if ($is_readable->($seccomp->{pidfd})) {
+  if ($has_exited) {
     ($previous_seccomp, $seccomp) = ($seccomp, undef);
     @delayed = @blocked = ();
   }
-  elsif ($is_readable->($seccomp->{listener})) {
+  elsif ($has_call) {
     handle_call($_) for $seccomp->receive;
   }
 }

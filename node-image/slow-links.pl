@@ -75,8 +75,8 @@ STDOUT->autoflush(1);
 print "ready\n";
 while (1) {
   $queue->accept_packet((shift @delayed)->[1]) while @delayed && $delayed[0][0] <= time;
-  my $is_readable = wait_readable(@delayed ? $delayed[0][0] - time : undef, \*STDIN, $queue->{socket});
-  last if $is_readable->(\*STDIN) && !serve_requests({ rules => \&set_rules, counts => \&format_counters });
-  next if !$is_readable->($queue->{socket});
+  my ($has_request, $has_packets) = wait_readable(@delayed ? $delayed[0][0] - time : undef, \*STDIN, $queue->{socket});
+  last if $has_request && !serve_requests({ rules => \&set_rules, counts => \&format_counters });
+  next if !$has_packets;
   handle_packet(@{$_}) for $queue->receive;
 }

@@ -15,6 +15,7 @@ our @EXPORT_OK = qw(apply_rules);
 # `$kinds` lists the kinds of operation that the call performs. `$write` is the result of Agent::DiskCall::write_of.
 sub apply_rules {
   my ($rules, $kinds, $write) = @_;
+  return (0, 0) if !@{$rules};
   my %is_performed = map { $_ => 1 } @{$kinds};
   my ($delay, $errno) = (0, 0);
   for my $rule (@{$rules}) {

@@ -8,13 +8,13 @@ use List::Util qw(max);
 
 our @EXPORT_OK = qw(serve_requests wait_readable);
 
-# Waits for input, for at most `$timeout_s` if that is defined. Returns a function that tells whether a handle is readable.
+# Waits for input, for at most `$timeout_s` if that is defined. Returns, for each handle, whether it is readable.
 sub wait_readable {
   my ($timeout_s, @handles) = @_;
   my $bits = '';
   vec($bits, fileno $_, 1) = 1 for @handles;
   $bits = '' if select($bits, undef, undef, defined $timeout_s ? max(0, $timeout_s) : undef) <= 0;
-  return sub { vec $bits, fileno shift, 1 };
+  return map { vec $bits, fileno $_, 1 } @handles;
 }
 
 my $unread = '';
