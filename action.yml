@@ -69,7 +69,7 @@ runs:
         if [ "$MERGE" = true ]; then
           shopt -s globstar
           parts=(parts/**/plan.json)
-          raft-chaos merge "${parts[@]%/plan.json}" || status=$?
+          raft-chaos nightly merge "${parts[@]%/plan.json}" || status=$?
         else
           raft-chaos nightly || status=$?
         fi
@@ -103,4 +103,4 @@ runs:
       env:
         FOLDER: ${{ steps.night.outputs.folder }}
         GITHUB_TOKEN: ${{ github.token }}
-      run: raft-chaos issues "$FOLDER"
+      run: raft-chaos nightly issues "$FOLDER"

@@ -21,6 +21,7 @@ const layers = [
   'workload',
   'controller',
   'report',
+  'api',
   'cli',
   // The scripts of pages. Their tsconfig.json knows no Node, so what they import cannot need it.
   'browser',
@@ -78,19 +79,21 @@ describe('layers', () => {
     expect(importers).toContain('cluster/sim/sim-cluster.ts');
   });
 
-  it('shows our own node to the harness through few doors', () => {
-    const harness = /^(system|cluster|nemesis|workload|controller|report|cli|browser)\//;
-    const inside = /^(node|raft)\//;
+  it('knows the built-in node only as the definition of a system', () => {
+    const harness = /^(system|simulator|cluster|nemesis|workload|controller|report|api|cli|browser)\//;
     // These commands are about the Raft library itself.
-    const ofLibrary = /^cli\/(model-|commands\/(backup|recover)\.ts)/;
-    const knowing = files.filter((file) => harness.test(file) && !ofLibrary.test(file));
-    const doors = knowing.flatMap((file) => importedFiles(file)).filter((file) => inside.test(file));
-    expect([...new Set(doors)].sort()).toEqual([
-      'node/drawn-options.ts',
-      'node/options.ts',
-      'node/program/bugs.ts',
-      'node/raft.ts',
+    const ofLibrary = /^cli\/(model-|commands\/raft\.ts)/;
+    const imports = files
+      .filter((file) => harness.test(file) && !ofLibrary.test(file))
+      .flatMap((file) => importedFiles(file).map((imported) => [file, imported]));
+    expect(imports.filter(([, imported = '']) => /^(node|raft)\//.test(imported))).toEqual([
+      ['controller/spec/definitions.ts', 'node/raft.ts'],
     ]);
+  });
+
+  it('has nothing that imports the command line', () => {
+    const others = files.filter((file) => !file.startsWith('cli/'));
+    expect(others.filter((file) => importedFiles(file).some((name) => name.startsWith('cli/')))).toEqual([]);
   });
 
   it('gives the container of our own node nothing else', () => {

@@ -12,10 +12,10 @@ import { Interrupt } from '../../dist/base/interrupt.js';
 import { seededRandom } from '../../dist/base/random.js';
 import { connectEngine, labelNames } from '../../dist/cluster/docker/engine.js';
 import { createCluster } from '../../dist/controller/backend.js';
-import { completeOptions } from '../../dist/controller/options.js';
 import { executeRun } from '../../dist/controller/run.js';
-import { loadSystem } from '../../dist/controller/user-module.js';
-import { createNemesis } from '../../dist/nemesis/spec.js';
+import { resolveSpec } from '../../dist/controller/spec/resolve.js';
+import { loadCode } from '../../dist/controller/spec/user-module.js';
+import { createNemesis, parseNemesis } from '../../dist/nemesis/spec.js';
 import { withDriverErrors } from '../../dist/system/driver-errors.js';
 
 const root = join(import.meta.dirname, '../..');
@@ -72,11 +72,19 @@ process.exit();
 
 /** Starts one node that can take these faults, and calls `work` while clients use it. */
 async function underLoad(name, nemeses, work) {
-  const loaded = name === 'raft' ? undefined : await loadSystem(join(root, `systems/${name}.ts`));
-  const given = { backend: 'docker', nodeCount: 1, nemeses, rate, timeLimitMs: 3_600_000, ...systems[name] };
-  const options = completeOptions({ ...given, ...(loaded && { system: loaded }) }, 1);
+  const { workload, systemOptions } = systems[name];
+  const code = await loadCode({
+    system: name === 'raft' ? name : join(root, `systems/${name}.ts`),
+    workload: { workload, options: {} },
+    nemeses: nemeses.map(parseNemesis),
+  });
+  const options = resolveSpec(
+    { backend: 'docker', nodeCount: 1, rate, timeLimitMs: 3_600_000, systemOptions, ...code },
+    1,
+  );
+  const definitions = { system: withDriverErrors(code.system.definition, () => {}) };
   const runId = `faults-${name}-${process.pid}`;
-  const cluster = await createCluster(options, loaded && withDriverErrors(loaded.definition, () => {}), runId, say);
+  const cluster = await createCluster(options, definitions, runId, say);
   const [begunMs, successes, interrupt] = [new Map(), [], new Interrupt()];
   const record = ({ process, type, f }) => {
     if (type === 'invoke') begunMs.set(process, performance.now());
@@ -87,7 +95,7 @@ async function underLoad(name, nemeses, work) {
     enter = (phase) => phase === 'running' && resolve();
   });
   const load = { ...options, nemeses: [], recoveryTimeoutMs: 10_000 };
-  const ended = executeRun({ options: load, cluster, record, interrupt, enter, begun: () => {} });
+  const ended = executeRun({ options: load, definitions, cluster, record, interrupt, enter, begun: () => {} });
   try {
     await Promise.race([running, ended]);
     await sleep(warmUpMs);
@@ -116,7 +124,7 @@ async function costOf({ runId, successes }) {
 async function inflicted({ cluster, successes }, spec) {
   const context = { random: seededRandom(1), nodes: cluster.nodes };
   const { timed, takeMs } = timedCluster(cluster);
-  const { fault } = await createNemesis(`${spec}:nodes=n1`, context).choose(timed);
+  const { fault } = await createNemesis(parseNemesis(`${spec}:nodes=n1`), context).choose(timed);
   const injected = await fault.inject(spec);
   const applyMs = takeMs();
   await sleep(faultMs);

@@ -10,7 +10,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { hardForRaft } from '../../dist/cli/nightly-tests.js';
+import { hardForRaft } from '../../dist/node/tuning.js';
 import { mistakes, plant, root } from './planted.mjs';
 
 const { values, positionals } = parseArgs({

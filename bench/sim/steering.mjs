@@ -22,10 +22,10 @@ const longestRatio = 4;
 const unsteered = [
   ['swarm.js', '.toSorted((a, b) => rankOf(a.options) - rankOf(b.options))', '.slice()'],
   ['steering.js', 'this.#reaching.size === 0', 'true'],
-  ['draw.js', "random.fork('alone').integer(1, 6)", "random.fork('alone').integer(1, 2)"],
-  ['draw.js', ': mixedMs(drawnRate)', ': defaultTimeLimitMs'],
+  ['draw.js', "fork('alone').integer(1, 6)", "fork('alone').integer(1, 2)"],
+  ['draw.js', '? mixedMs(drawnRate)', '? plainOptions.timeLimitMs.default'],
   ['draw.js', '[600, 1200, 2000, 5000]', '[2000, 5000, 9000, 14_000]'],
-  ['draw.js', 'if (isAlone || ofLeaders.length === 0', 'if (random !== null || ofLeaders.length === 0'],
+  ['draw.js', 'if (isAlone || !canAim', 'if (random !== null || !canAim'],
 ];
 const unknown = positionals.filter((name) => !mistakes.some((mistake) => mistake.name === name));
 if (unknown.length > 0) throw new Error(`no such mistake: ${unknown.join(', ')}`);
@@ -71,6 +71,7 @@ function secondsToFind(dist, firstSeed, mostSeconds) {
   const script = `
     import { Interrupt } from ${JSON.stringify(join(dist, 'base/interrupt.js'))};
     import { swarm } from ${JSON.stringify(join(dist, 'controller/swarm/swarm.js'))};
+    import { loadCode } from ${JSON.stringify(join(dist, 'controller/spec/user-module.js'))};
     const interrupt = new Interrupt();
     const ended = ({ valid }) => {
       const { user, system } = process.cpuUsage();
@@ -78,7 +79,7 @@ function secondsToFind(dist, firstSeed, mostSeconds) {
       if (valid === false && seconds <= ${mostSeconds}) console.log(seconds);
       if (valid === false || seconds > ${mostSeconds}) process.exit();
     };
-    await swarm({ given: { backend: 'sim' }, firstSeed: ${firstSeed}, count: 100_000, keepGoing: true, interrupt, ended });`;
+    await swarm({ given: { backend: 'sim', ...(await loadCode({})) }, firstSeed: ${firstSeed}, count: 100_000, keepGoing: true, interrupt, ended });`;
   const program = join(dist, 'time-to-find.mjs');
   writeFileSync(program, script);
   const { stdout, stderr, status } = spawnSync(process.execPath, [program], { encoding: 'utf8' });

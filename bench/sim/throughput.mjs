@@ -12,17 +12,20 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { Interrupt } from '../../dist/base/interrupt.js';
 import { seededRandom } from '../../dist/base/random.js';
-import { completeOptions } from '../../dist/controller/options.js';
 import { executeRun } from '../../dist/controller/run.js';
 import { createSimulation } from '../../dist/controller/simulation.js';
+import { resolveSpec } from '../../dist/controller/spec/resolve.js';
+import { loadCode } from '../../dist/controller/spec/user-module.js';
 import { HistoryWriter } from '../../dist/history/writer.js';
+import { parseNemesis } from '../../dist/nemesis/spec.js';
 import { EventQueue } from '../../dist/simulator/world/event-queue.js';
 
 // The list is fixed, so that figures of different commits can be compared.
 const nemeses = 'partition pause kill power network disk clock membership transfer upgrade restart'.split(' ');
 
 async function simulate(seed, minutes) {
-  const options = completeOptions({ backend: 'sim', nemeses, rate: 200, timeLimitMs: minutes * 60_000 }, seed);
+  const code = await loadCode({ nemeses: nemeses.map(parseNemesis) });
+  const options = resolveSpec({ backend: 'sim', ...code, rate: 200, timeLimitMs: minutes * 60_000 }, seed);
   const cluster = createSimulation(options, { traced: false });
   const run = { writer: null, historyBytes: 0 };
   const sink = {
@@ -35,6 +38,7 @@ async function simulate(seed, minutes) {
   const usedBefore = process.cpuUsage();
   const ended = executeRun({
     options,
+    definitions: {},
     cluster,
     interrupt: new Interrupt(),
     record: (operation) => run.writer?.append(operation),

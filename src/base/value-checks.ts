@@ -48,12 +48,6 @@ export function isPair(value: unknown): boolean {
 /** A check for each field of an object, by name. */
 export type FieldChecks = Readonly<Record<string, ValueCheck>>;
 
-/** Returns the names of the missing or invalid fields. */
-export function wrongFieldsOf(value: unknown, checks: FieldChecks): readonly string[] {
-  const fields = isRecord(value) ? value : {};
-  return Object.entries(checks).flatMap(([name, is]) => (is(fields[name]) ? [] : [name]));
-}
-
 export function isRecordWith(checks: FieldChecks): ValueCheck {
   const fields = Object.entries(checks);
   return (value) => isRecord(value) && fields.every(([name, is]) => is(value[name]));

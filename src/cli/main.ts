@@ -13,12 +13,6 @@ function exit(status: number): never {
   process.exit(status);
 }
 
-// Exits with status 2 when the parent process dies. `raft-chaos nightly` spawns this program once per run. If it is killed, its runs must stop too.
-// Otherwise, they could still be running when the user restarts it with `--resume`.
-process.once('disconnect', () => exit(2));
-// The parent may have died before the `disconnect` listener was registered.
-if (process.connected === false) exit(2);
-
 /** Executes the command in a subprocess, so that this process can handle signals and report the outcome whatever the tested code does. */
 async function executeInSubprocess(): Promise<number> {
   // The subprocess has its own process group, or it would receive Ctrl-C twice.
@@ -47,5 +41,5 @@ async function executeInSubprocess(): Promise<number> {
 
 // A debugger is attached to this process, so the code to debug must run here.
 const command = args.find((arg, index) => !arg.startsWith('-') && args[index - 1] !== '--config');
-const isIsolated = ['run', 'replay', 'shrink', 'crash-points'].includes(command ?? '') && debuggerUrl() === undefined;
+const isIsolated = ['run', 'replay', 'shrink'].includes(command ?? '') && debuggerUrl() === undefined;
 exit(isIsolated ? await executeInSubprocess() : await (await import('./execute.ts')).default(args));

@@ -1,3 +1,4 @@
+import { exitStatus, mergeStatuses, statusOfError } from '../api/status.ts';
 import { asChaosError, UsageError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
 import { checkOutput, writeOutput } from '../base/real/folder-files.ts';
@@ -12,7 +13,7 @@ import {
   type SearchSettings,
 } from './model-options.ts';
 import { type CheckReport, reportJson, reportLines, warnings } from './model-report.ts';
-import { exitStatus, interruptibly, mergeStatuses, Terminal } from './terminal.ts';
+import { interruptibly, Terminal } from './terminal.ts';
 
 type CheckArguments = ModelArguments & SearchArguments & { readonly diagram?: string; readonly json?: boolean };
 
@@ -28,7 +29,7 @@ export async function checkModel(given: CheckArguments): Promise<number> {
   const startedMs = Date.now();
   const secondsSince = (): number => (Date.now() - startedMs) / 1000;
   const { strategy, depth, workers, walks, seed } = settings;
-  const result = await interruptibly(terminal, 'stopping', (interrupt) => {
+  const result = await interruptibly(terminal, (interrupt) => {
     interrupt.onForce(() => process.exit(exitStatus.unknown));
     return searchInParallel(model, source, {
       ...(depth === null ? {} : { depth }),
@@ -103,7 +104,9 @@ function drawDiagram(terminal: Terminal, { model, result }: CheckReport, file: s
   try {
     writeOutput(file, [sequenceDiagram(model, finding.path, title)]);
   } catch (thrown) {
-    return terminal.fail(asChaosError(thrown, `the diagram ${file}`));
+    const error = asChaosError(thrown, `the diagram ${file}`);
+    terminal.fail(error);
+    return statusOfError(error);
   }
   terminal.say(`the diagram of ${finding.property.name} is in ${file}`);
   return exitStatus.valid;

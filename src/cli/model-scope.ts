@@ -1,6 +1,7 @@
 import { Command, Option } from 'commander';
 import { UsageError } from '../base/errors.ts';
 import { nodeNames } from '../base/node-names.ts';
+import { flagOf } from '../base/options.ts';
 import { type NetworkKind, networks } from '../model/actors/actor.ts';
 import { inputsOf, mostInputs } from '../model/raft/inputs.ts';
 import { defaultScope, type RaftScope, raftLite } from '../model/raft/scope.ts';
@@ -8,7 +9,8 @@ import { isSymmetric } from '../model/raft/symmetry.ts';
 import { protocolBugs } from '../node/program/bugs-of-the-protocol.ts';
 import { sorted } from '../raft/protocol/configuration.ts';
 import type { Configuration } from '../raft/protocol/messages.ts';
-import { flagOf, integerOption, readOptions, repeated } from './option-values.ts';
+import { integerOption, readOptions } from './option-values.ts';
+import { repeated } from './options.ts';
 
 /** The model's numeric limits, each with a description and its minimum and maximum allowed values. */
 const limits = {

@@ -1,5 +1,5 @@
 import { UsageError } from '../base/errors.ts';
-import { loadModule } from '../controller/load-module.ts';
+import { loadModule } from '../controller/spec/load-module.ts';
 import type { Model } from '../model/model.ts';
 
 export interface OwnModelParameters {

@@ -1,9 +1,10 @@
 import { Command, CommanderError } from 'commander';
+import { errorDocument, exitStatus, statusOfError } from '../api/status.ts';
 import { asChaosError, UsageError } from '../base/errors.ts';
 import { visibleLines } from '../base/shown-text.ts';
 import { packageVersion } from '../controller/versions.ts';
 import { readSettings, refuseRepeatedOptions } from './settings.ts';
-import { exitStatus, inJson, Terminal } from './terminal.ts';
+import { Terminal } from './terminal.ts';
 
 interface CommandModule {
   /** Registers the command's options and action. The action passes its exit status to `exit`. */
@@ -12,26 +13,19 @@ interface CommandModule {
 
 /** Command descriptions. They live here because command modules are loaded lazily: loading them all takes half a second. */
 const summaries: Readonly<Record<string, string>> = {
-  init: 'write raft-chaos.config.ts and system.ts into this directory, to begin a test of your own system with',
-  run: 'run a workload against a cluster while a nemesis hurts it, judge what happened, write a report',
-  'crash-points':
-    'cut the power before each write and sync in turn, and check that everything acknowledged is still there',
-  nightly: 'make as many runs as a night has time for, group what broke, and write one page about it',
-  merge: 'join the parts of a night that several machines have made',
-  bisect: 'find the commit of the tested system that brought the failure of a stored run',
-  issues: 'open or update an issue on GitHub for each failure of a night',
-  check: 'judge a stored run, or a history from elsewhere',
-  export: 'write a history as EDN, for Elle and Knossos, or as JSON lines',
-  replay: 'make a stored run again: exactly if it was simulated, else with the same faults at the same times',
-  shrink: 'find a small run, or a small part of a history, that shows the same failure',
-  report: 'write report.html, junit.xml and summary.md again from what is stored',
-  serve: 'show all runs and nights in the browser, also a run that is under way, and compare two runs',
-  model: 'check the protocol itself: every order of events, up to a depth',
-  backup: 'copy the state of a node that uses the Raft library, also while the node runs',
-  recover: 'begin a new cluster with a backup, or with what is left of a lost one',
+  init: 'create raft-chaos.config.ts and system.ts, to start testing your own system',
+  run: 'run a workload against a cluster while injecting faults, check the history, and write a report',
+  nightly: 'run tests until the time budget ends, and group failures',
+  check: 'check a stored run or a history file',
+  export: 'convert a history to EDN, for Elle and Knossos, or to JSON lines',
+  replay: 'replay a stored run: exactly if it was simulated, otherwise with the same faults at the same times',
+  shrink: 'find a smaller run, or a part of a history, with the same failure',
+  report: 'regenerate the report.html, junit.xml and summary.md of a stored run',
+  serve: 'browse and compare stored runs, and watch a run in progress',
+  model: 'model-check the Raft protocol or your own model',
+  raft: 'back up or recover the data of a node that uses the Raft library',
   list: 'list nemeses, workloads, checkers, models, planted bugs, systems and runs',
-  doctor: 'try what a run needs of this machine, and say how to get what is missing',
-  clean: 'remove what dead runs left in the Docker engine, and nothing else',
+  doctor: 'check that this machine can run tests',
 };
 
 const statusHelp = `
@@ -45,7 +39,7 @@ export async function runCommandLine(words: readonly string[]): Promise<number> 
     status = value;
   };
   const program = new Command('raft-chaos')
-    .description('breaks replicated systems and checks whether they kept their promises')
+    .description('injects faults into replicated systems and checks whether they keep their guarantees')
     .version(packageVersion())
     .exitOverride()
     .configureOutput({
@@ -74,7 +68,7 @@ export async function runCommandLine(words: readonly string[]): Promise<number> 
     await load(words);
   }
   program.commands.at(-1)?.description('print a script that completes commands and options in your shell');
-  readSettings(program, () => load([...stubs.keys()]));
+  readSettings(program);
   refuseRepeatedOptions(program);
   try {
     await program.parseAsync([...words], { from: 'user' });
@@ -92,7 +86,8 @@ export function failed(words: readonly string[], thrown: unknown): number {
   // Commander has already printed its own errors, so do not print them again.
   const isPrinted = thrown instanceof CommanderError;
   const error = isPrinted ? new UsageError(thrown.code, thrown.message) : asChaosError(thrown, 'internal error');
-  const status = isPrinted ? exitStatus.usage : terminal.fail(error);
-  if (words.includes('--json')) terminal.printJson({ status, error: inJson(error) });
+  const status = statusOfError(error);
+  if (!isPrinted) terminal.fail(error);
+  if (words.includes('--json')) terminal.printJson({ status, error: errorDocument(error) });
   return status;
 }

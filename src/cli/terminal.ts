@@ -1,10 +1,9 @@
 import { stripVTControlCharacters, styleText } from 'node:util';
-import { AbortedError, type ChaosError, UsageError } from '../base/errors.ts';
+import { exitStatus } from '../api/status.ts';
 import { endingSignals, Interrupt } from '../base/interrupt.ts';
 import type { LoopbackServer } from '../base/real/loopback-server.ts';
 import { visible, visibleLines } from '../base/shown-text.ts';
 import type { Validity } from '../checker/verdict.ts';
-import { isStop } from '../controller/harness-failure.ts';
 import { withoutBigints } from '../history/formats/json.ts';
 
 /** The interval in milliseconds between status lines when the output goes to a log, as in CI. */
@@ -82,12 +81,11 @@ export class Terminal {
     this.#redraw();
   }
 
-  /** Prints an error and its remedy. Returns the exit status. */
-  fail(error: ChaosError): number {
+  /** Prints an error and its remedy. */
+  fail(error: { readonly message: string; readonly remedy?: string | undefined }): void {
     this.status('');
     this.say(`raft-chaos: ${error.message}`);
     if (error.remedy !== undefined) this.say(`  ${error.remedy}`);
-    return statusOfError(error);
   }
 
   #erase(): void {
@@ -97,10 +95,6 @@ export class Terminal {
   #redraw(): void {
     if (this.#status !== '') process.stderr.write(this.#status);
   }
-}
-
-export function inJson({ code, message, remedy }: ChaosError): Readonly<Record<string, string>> {
-  return { code, message, ...(remedy === undefined ? {} : { remedy }) };
 }
 
 /**
@@ -129,12 +123,8 @@ function coloured(): boolean {
   return process.stdout.isTTY === true;
 }
 
-/** Runs `work`. The first Ctrl-C prints `firstWords` and requests a graceful stop. The second forces an immediate stop. */
-export async function interruptibly<T>(
-  terminal: Terminal,
-  firstWords: string,
-  work: (interrupt: Interrupt) => Promise<T>,
-): Promise<T> {
+/** Runs `work`. The first Ctrl-C requests a graceful stop. The second forces an immediate stop. */
+export async function interruptibly<T>(terminal: Terminal, work: (interrupt: Interrupt) => Promise<T>): Promise<T> {
   const interrupt = new Interrupt();
   const onSignal = (): void => {
     if (interrupt.requested) {
@@ -142,7 +132,7 @@ export async function interruptibly<T>(
       interrupt.force();
       return;
     }
-    terminal.say(`${firstWords}; once more to stop at once`);
+    terminal.say('stopping gracefully; interrupt again to stop at once');
     interrupt.request();
   };
   for (const signal of endingSignals) process.on(signal, onSignal);
@@ -165,31 +155,4 @@ export async function untilInterrupted(terminal: Terminal, server: LoopbackServe
   });
   await server.close();
   return exitStatus.valid;
-}
-
-/** This program's exit statuses, which match Jepsen's. */
-export const exitStatus = { valid: 0, invalid: 1, unknown: 2, usage: 254, failure: 255 } as const;
-
-export function exitStatusOf(valid: Validity): number {
-  if (valid === 'unknown') return exitStatus.unknown;
-  return valid ? exitStatus.valid : exitStatus.invalid;
-}
-
-/**
- * Returns the exit status for a command that ended with an error. A run stopped by the user counts as an unknown verdict, not as a harness failure.
- */
-function statusOfError(error: ChaosError): number {
-  if (error instanceof UsageError) return exitStatus.usage;
-  return isStop(error) || error instanceof AbortedError ? exitStatus.unknown : exitStatus.failure;
-}
-
-/** Returns the exit status for a run that produced results. An anomaly takes precedence over a harness failure. */
-export function statusOfRun(valid: Validity, failure: ChaosError | null): number {
-  return valid === false || failure === null ? exitStatusOf(valid) : statusOfError(failure);
-}
-
-/** Merges the exit statuses of several runs. Invalid takes precedence, then harness failures, then unknown. */
-export function mergeStatuses(statuses: readonly number[]): number {
-  const order = [exitStatus.invalid, exitStatus.failure, exitStatus.usage, exitStatus.unknown];
-  return order.find((status) => statuses.includes(status)) ?? exitStatus.valid;
 }

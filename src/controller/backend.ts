@@ -1,59 +1,47 @@
 import { asChaosError } from '../base/errors.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import { hurtsClocks, hurtsDisks } from '../nemesis/spec.ts';
-import { canBeSimulated, canRunInDocker, type SystemDefinition } from '../system/definition.ts';
-import type { RunOptions } from './options.ts';
-import { testedSystem } from './own-system.ts';
+import { clock } from '../nemesis/faults/clock.ts';
+import { kindNamed } from '../nemesis/spec.ts';
+import { type Definitions, systemOf } from './spec/definitions.ts';
+import type { RunSpec } from './spec/run-spec.ts';
 
-export const backendNames = ['auto', 'docker', 'sim'] as const;
-
-/** Returns the only backend that a system supports, or `auto` if it supports both Docker and simulation. */
-export function backendOf(system: SystemDefinition): (typeof backendNames)[number] {
-  if (!canRunInDocker(system)) return 'sim';
-  return canBeSimulated(system) ? 'auto' : 'docker';
-}
-
-/** Resolves `auto` to Docker if an engine responds, and to simulation otherwise. A fallback to simulation is reported through `say`. */
-export async function resolveBackend(
-  asked: (typeof backendNames)[number],
-  say: (line: string) => void,
-): Promise<RunOptions['backend']> {
-  if (asked !== 'auto') return asked;
+/** Chooses Docker if an engine responds, and the simulator otherwise. The fallback is logged. */
+export async function availableBackend(log: (line: string) => void): Promise<RunSpec['backend']> {
   try {
     const { connectEngine } = await import('../cluster/docker/engine.ts');
     await connectEngine();
     return 'docker';
   } catch (error) {
-    say(`simulating the cluster in this process: ${asChaosError(error, 'Docker').message}`);
-    say('  `raft-chaos doctor` says how to get an engine; --backend sim or docker says which one is meant');
+    log(`simulating the cluster in this process: ${asChaosError(error, 'Docker').message}`);
+    log('  `raft-chaos doctor` explains how to get an engine; --backend chooses explicitly');
     return 'sim';
   }
 }
 
-/** Creates the cluster for a run without starting it. `loaded` is the system defined by a user's module. `say` receives progress messages. */
+/** Creates the cluster for a run without starting it. `log` receives progress messages. */
 export async function createCluster(
-  options: RunOptions,
-  loaded: SystemDefinition | undefined,
+  spec: RunSpec,
+  definitions: Definitions,
   runId: string,
-  say: (line: string) => void,
+  log: (line: string) => void,
 ): Promise<Cluster> {
-  if (options.backend === 'sim') {
+  if (spec.backend === 'sim') {
     const { createSimulation } = await import('./simulation.ts');
-    return createSimulation(options, { system: loaded, traced: true });
+    return createSimulation(spec, { system: definitions.system, traced: true });
   }
-  const { nodes, seed, foreign, engines, clientAddresses } = options;
-  const faults = options.script?.faults.map(({ nemesis }) => nemesis) ?? options.nemeses;
+  const { nodes, seed, engines = [], clientAddresses = 'auto' } = spec;
+  const kinds = spec.nemeses.map(({ name }) => kindNamed(name, definitions.userNemeses));
   const { DockerCluster } = await import('../cluster/docker/docker-cluster.ts');
   return new DockerCluster(
     { runId, nodes, seed },
     {
-      say,
-      system: testedSystem(options, loaded),
-      systemOptions: foreign?.options ?? {},
+      say: log,
+      system: systemOf(spec, definitions),
+      systemOptions: spec.system.options,
       engines,
       clientAddresses,
-      hurtsDisks: faults.some(hurtsDisks),
-      hurtsClocks: faults.some(hurtsClocks),
+      hurtsDisks: kinds.some(({ hurtsDisks }) => hurtsDisks),
+      hurtsClocks: kinds.includes(clock),
     },
   );
 }

@@ -2,8 +2,8 @@ import type { BrokenRule, CheckedTraces } from '../checker/protocol.ts';
 import type { NewOperation } from '../history/operation.ts';
 import type { SystemObserver } from '../system/observer.ts';
 import { MergedTraces } from './merged-traces.ts';
-import { traceObserverOf } from './own-system.ts';
 import type { TestRecord } from './run-folder.ts';
+import { traceObserverOf } from './spec/definitions.ts';
 
 /**
  * Checks the traces that the nodes wrote during a run, and records any broken rules in the history, so that the run can be judged from the history

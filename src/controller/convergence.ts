@@ -3,20 +3,19 @@ import { guarded, splitByKey } from '../checker/compose.ts';
 import type { ConvergenceOutcome } from '../checker/invariants/convergence.ts';
 import type { Operation } from '../history/operation.ts';
 import { readAll } from '../workload/final-reads.ts';
-import type { Perform, WorkloadRun } from '../workload/workload.ts';
-import { workloadOf } from '../workload/workloads.ts';
+import type { Perform, Workload, WorkloadRun } from '../workload/workload.ts';
 import { checkersOf } from './named-checkers.ts';
-import type { RunOptions } from './options.ts';
+import type { RunSpec } from './spec/run-spec.ts';
 
 /** A system that keeps catching up gets at most this many convergence timeouts. */
 export const maxConvergenceTimeouts = 5;
 
-function isLinearizable(options: RunOptions): boolean {
-  return (options.foreign?.promise ?? workloadOf(options).promises?.[0]) === 'linearizable';
+function isLinearizable({ system }: RunSpec): boolean {
+  return system.guarantee === 'linearizable';
 }
 
 /** The default outlasts common cache lifetimes and visibility timeouts. A linearizable system that lags is invalid, so it gets a shorter wait. */
-export function convergenceTimeoutMsOf(options: RunOptions): number {
+export function convergenceTimeoutMsOf(options: RunSpec): number {
   return options.convergenceTimeoutMs ?? (isLinearizable(options) ? 30_000 : 120_000);
 }
 
@@ -31,12 +30,13 @@ interface ConvergencePorts {
 
 /** Repeats `settle` and the final reads of each key until the workload's checkers miss nothing, or nothing arrives for the convergence timeout. */
 export async function awaitConvergence(
-  options: RunOptions,
+  options: RunSpec,
+  workload: Workload,
   run: WorkloadRun,
   nodes: readonly string[],
   { clock, perform, history, deadlineAfter, interrupt }: ConvergencePorts,
 ): Promise<ConvergenceOutcome> {
-  const checkers = Object.values(checkersOf(workloadOf(options), {}, options.foreign?.promise));
+  const checkers = Object.values(checkersOf(workload, {}, options.system.guarantee));
   const missingIn = (part: readonly Operation[]): number =>
     checkers.reduce((sum, checker) => sum + Number(guarded(() => checker(part)).stats?.['missing'] ?? 0), 0);
   // The mark tells `check` that earlier reads may be stale.

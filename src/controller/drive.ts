@@ -1,8 +1,8 @@
 import { withWatchdog } from '../base/subprocess/watchdog.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import type { RunOptions } from './options.ts';
 
-/** Drives a run to its end. Only a user-defined system is watched, because the built-in node simulates many events without a heartbeat. */
-export function driveRun(cluster: Cluster, { foreign }: RunOptions, run: Promise<void>): Promise<void> {
-  return foreign === null ? cluster.drive(run) : withWatchdog(() => cluster.drive(run));
+/** Drives a run to its end. The watchdog needs heartbeats, which a simulation sends only for code that runs in turns of the event loop. */
+export function driveRun(cluster: Cluster, run: Promise<void>): Promise<void> {
+  const hasHeartbeats = cluster.backend === 'docker' || cluster.system.simulateClients !== undefined;
+  return hasHeartbeats ? withWatchdog(() => cluster.drive(run)) : cluster.drive(run);
 }

@@ -6,19 +6,18 @@ import { faultsOf } from '../checker/health/faults.ts';
 import { judgeLogs, type NodeLogsValue } from '../checker/health/log-patterns.ts';
 import { MachineLoad } from '../checker/health/machine.ts';
 import { neverHit, notTriedIn } from '../checker/health/never-hit.ts';
-import { checkProgress } from '../checker/health/progress.ts';
+import { checkProgress, defaultPatienceMs } from '../checker/health/progress.ts';
 import { checkRecovery } from '../checker/health/recovery.ts';
 import { judge } from '../checker/judge.ts';
 import { checkedTraces, checkProtocol } from '../checker/protocol.ts';
 import { type CheckerResult, counted, type Results } from '../checker/verdict.ts';
 import type { Operation } from '../history/operation.ts';
-import { faultsAsked, isModule } from '../nemesis/spec.ts';
-import { workloadOf } from '../workload/workloads.ts';
+import { faultsAsked, formatNemeses, isModule } from '../nemesis/spec.ts';
 import { toleranceOf } from './machine-watch.ts';
 import { checkersOf } from './named-checkers.ts';
-import { machinesOf, type RunOptions } from './options.ts';
-import { patienceMsOf } from './own-system.ts';
 import type { ResourceLimits } from './search-limits.ts';
+import { type Definitions, workloadOf } from './spec/definitions.ts';
+import { machinesOf, type RunSpec } from './spec/run-spec.ts';
 
 /** The name of the nemesis operation that records a stop by a signal, such as Ctrl-C. */
 export const stoppedEarly = 'stopped';
@@ -27,20 +26,24 @@ export const stoppedEarly = 'stopped';
  * Judges a run: whether the workload's history is correct, whether the cluster made progress and recovered, and whether the run tested enough to be
  * meaningful. `limits` bounds the time and memory of a checker's search.
  */
-export function judgeRun(options: RunOptions, history: readonly Operation[], limits: ResourceLimits = {}): Results {
+export function judgeRun(
+  options: RunSpec,
+  history: readonly Operation[],
+  { workload, ...limits }: Pick<Definitions, 'workload'> & ResourceLimits = {},
+): Results {
   const machine = new MachineLoad(history, toleranceOf(options));
   const driverErrors = checkDriverErrors(history);
   const stop = history.find(({ process, f }) => process === 'nemesis' && f === stoppedEarly);
   const checkers = {
     ...(stop === undefined ? {} : { run: () => stoppedResult(options, stop) }),
     ...(options.watched || checkedTraces(history) !== undefined ? { protocol: checkProtocol } : {}),
-    ...checkersOf(workloadOf(options), limits, options.foreign?.promise),
+    ...checkersOf(workloadOf(options, { workload }), limits, options.system.guarantee),
     // Check for crashes first, because a crash may explain a lack of progress or a failed recovery.
     crashes: checkCrashes,
     progress: (operations: readonly Operation[]) => {
       // Simulated nodes start at once. A real process needs seconds on a busy machine, so its start gets the recovery timeout.
       const startMs = options.backend === 'docker' ? options.recoveryTimeoutMs : 0;
-      const progress = checkProgress(operations, patienceMsOf(options), machine, startMs);
+      const progress = checkProgress(operations, progressTimeoutMs(options), machine, startMs);
       // A normal run must also complete enough operations to be meaningful. A scripted run is exempt, because a script is short by design.
       return options.script === null ? withEnough(progress, loadOf(options, operations, machine)) : progress;
     },
@@ -51,7 +54,7 @@ export function judgeRun(options: RunOptions, history: readonly Operation[], lim
   };
   const results = judge(history, checkers, machine);
   const nemeses = [
-    ...options.nemeses.map((spec) => spec.replace(/:.*/, '')).filter((name) => !isModule(name)),
+    ...options.nemeses.map(({ name }) => name).filter((name) => !isModule(name)),
     ...results.faults.map(({ nemesis }) => nemesis),
   ];
   // List the nodes that no fault affected. Skip this for a scripted run, which has few faults by design.
@@ -70,14 +73,19 @@ export function judgeRun(options: RunOptions, history: readonly Operation[], lim
   };
 }
 
+/** How long a healthy majority may go without making progress after a fault. Longer than any run if the system states no limit. */
+function progressTimeoutMs({ system: { failoverMs, timing } }: RunSpec): number {
+  return failoverMs ?? (timing === null ? 1e9 : Math.max(defaultPatienceMs, 5 * timing.electionTimeoutMs[1]));
+}
+
 /** A stopped run has not done what was asked, so it is never valid. */
-function stoppedResult({ timeLimitMs }: RunOptions, { time = 0 }: Operation): CheckerResult {
+function stoppedResult({ timeLimitMs }: RunSpec, { time = 0 }: Operation): CheckerResult {
   const reason = `it was stopped by a signal after ${(time / 1e9).toFixed(1)} s; its time limit was ${timeLimitMs / 1000} s`;
   return { valid: 'unknown', reason, anomalies: [] };
 }
 
 /** Returns the requested load: its duration and its rate in operations per second. The duration is shorter if the run was interrupted. */
-function loadOf({ timeLimitMs, rate }: RunOptions, history: readonly Operation[], machine: MachineLoad): AskedLoad {
+function loadOf({ timeLimitMs, rate }: RunSpec, history: readonly Operation[], machine: MachineLoad): AskedLoad {
   const end = history.find(({ process, f }) => process === 'nemesis' && f === 'recovery') ?? history.at(-1);
   const endNs = end?.time ?? 0;
   // If the run completed too few operations, blame the machine only if overload cost more than a quarter of the run's time.
@@ -100,7 +108,7 @@ function logsOf(history: readonly Operation[]): Readonly<Record<string, () => Ch
  * Checks that the requested faults happened. A run without them proves nothing, even if it has no anomalies. If a number of faults was requested,
  * each must have happened, and at the requested moment.
  */
-function checkFaultsHappened(options: RunOptions, history: readonly Operation[]): CheckerResult {
+function checkFaultsHappened(options: RunSpec, history: readonly Operation[]): CheckerResult {
   const count = faultsOf(history).length;
   const asked = options.script === null ? faultsAsked(options.nemeses) : null;
   const points = history
@@ -123,6 +131,6 @@ function checkFaultsHappened(options: RunOptions, history: readonly Operation[])
       reason: `${counted(count, 'fault')} ${count === 1 ? 'was' : 'were'} injected`,
       anomalies: [],
     };
-  const reason = `${options.nemeses.join(', ')} was asked for, but the run was stopped before the first fault`;
+  const reason = `${formatNemeses(options.nemeses)} was requested, but the run was stopped before the first fault`;
   return { valid: 'unknown', reason, anomalies: [] };
 }

@@ -2,7 +2,7 @@ import { type CancellableSleep, cancellableSleep, type Deadline } from '../base/
 import { lostShare, type Tolerance } from '../checker/health/machine.ts';
 import type { Cluster, MachineMeter } from '../cluster/cluster.ts';
 import type { RecordOperation } from './clients.ts';
-import type { RunOptions } from './options.ts';
+import type { RunSpec } from './spec/run-spec.ts';
 
 const periodMs = 1000;
 /** The maximum factor by which timeouts are extended on a busy machine. */
@@ -12,16 +12,16 @@ const mostExtension = 4;
  * Thresholds for stalls caused by machine load when testing a user's system, in milliseconds. The system's timeouts are unknown, so typical ones are
  * assumed. Nodes exchange messages about every 100 ms, so longer stalls slow them down. Stalls of a second or more may trigger an election.
  */
-const foreignTolerance = { slowedFromMs: 100, nodesMs: 1000 };
+const defaultTolerance = { slowedFromMs: 100, nodesMs: 1000 };
 
 /**
  * Returns the longest node and controller stalls that a run can tolerate. If the leader stalled for longer, its followers would elect a new one. If
  * the controller stalled for longer, operations would time out.
  */
-export function toleranceOf({ timing, opTimeoutMs }: RunOptions): Tolerance {
+export function toleranceOf({ system: { timing }, opTimeoutMs: [opTimeoutMs] }: RunSpec): Tolerance {
   if (timing === null) {
     return {
-      ...foreignTolerance,
+      ...defaultTolerance,
       controllerMs: opTimeoutMs / 2,
       remedy: 'Run less other work on this machine, use longer timeouts in the nodes, or fewer nodes (--nodes 3).',
     };
@@ -31,7 +31,7 @@ export function toleranceOf({ timing, opTimeoutMs }: RunOptions): Tolerance {
     nodesMs: shortestMs - timing.heartbeatIntervalMs,
     controllerMs: opTimeoutMs / 2,
     remedy:
-      `Election time-outs are ${shortestMs} to ${longestMs} ms. Use longer ones (--election-timeout 2s..4s), fewer nodes ` +
+      `Election time-outs are ${shortestMs} to ${longestMs} ms. Use longer ones (for raft: --option election-timeout=2s..4s), fewer nodes ` +
       '(--nodes 3), or a simulation (--backend sim), which a busy machine cannot disturb.',
   };
 }

@@ -1,8 +1,8 @@
 import { createReadStream } from 'node:fs';
 import { fileIn } from '../base/real/folder-files.ts';
 import type { TracedEvent, TraceObserver } from '../system/observer.ts';
-import { machinesOf } from './options.ts';
 import { runFiles, type TestRecord } from './run-folder.ts';
+import { machinesOf } from './spec/run-spec.ts';
 
 /** The maximum number of bytes to read from each trace. This keeps the reading time to a few seconds. */
 const mostTraceBytes = 512 * 1024 * 1024;

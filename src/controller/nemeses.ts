@@ -11,14 +11,16 @@ import {
   type WriteWatch,
   workingTimes,
 } from '../nemesis/rounds.ts';
-import { createNemesis, isInjectable, targetFromStart } from '../nemesis/spec.ts';
+import { createNemesis, formatNemesis, isInjectable, nemesisSpec, targetFromStart } from '../nemesis/spec.ts';
 import { nodesOf } from '../nemesis/targets.ts';
 import { orBackend } from '../system/definition.ts';
 import type { RecordOperation } from './clients.ts';
-import type { RunOptions } from './options.ts';
+import type { Definitions } from './spec/definitions.ts';
+import type { RunSpec } from './spec/run-spec.ts';
 
 export interface FaultContext {
-  readonly options: RunOptions;
+  readonly options: RunSpec;
+  readonly definitions: Definitions;
   /** The faults to inject, if they are fixed in advance. Otherwise the nemeses choose them. */
   readonly plan?: readonly PlannedFault[];
   readonly cluster: Cluster;
@@ -26,9 +28,15 @@ export interface FaultContext {
 }
 
 /** Throws `cannot-inject` if the cluster does not support one of the faults. */
-export function requireInjectable({ options, plan = options.script?.faults, cluster }: FaultContext): void {
-  const asked = plan?.map(({ nemesis }) => nemesis) ?? options.nemeses;
-  const missing = [...new Set(asked)].filter((spec) => !isInjectable(spec, cluster));
+export function requireInjectable({
+  options,
+  plan = options.script?.faults,
+  cluster,
+  definitions,
+}: FaultContext): void {
+  const specs = plan?.map(({ nemesis }) => nemesisSpec(nemesis)) ?? options.nemeses;
+  const unsupported = specs.filter((spec) => !isInjectable(spec, cluster, definitions.userNemeses));
+  const missing = [...new Set(unsupported.map(formatNemesis))];
   if (missing.length === 0) return;
   throw new ChaosError('cannot-inject', `the backend ${cluster.backend} cannot inject: ${missing.join(', ')}`, {
     remedy: `Leave these nemeses out.${orBackend('sim', cluster.system)}`,
@@ -36,9 +44,15 @@ export function requireInjectable({ options, plan = options.script?.faults, clus
 }
 
 /** The nodes that must not start with the rest of the cluster, because a `late` fault starts them later in the run. */
-export function lateNodes({ options, plan = options.script?.faults, cluster }: FaultContext): readonly string[] {
+export function lateNodes({
+  options,
+  plan = options.script?.faults,
+  cluster,
+  definitions,
+}: FaultContext): readonly string[] {
   const targets =
-    plan?.map(({ target }) => target) ?? options.nemeses.map((spec) => targetFromStart(spec, cluster.nodes));
+    plan?.map(({ target }) => target) ??
+    options.nemeses.map((spec) => targetFromStart(spec, cluster.nodes, definitions.userNemeses));
   return targets.flatMap((target) => (target?.['fault'] === 'late' ? nodesOf(target, cluster) : []));
 }
 
@@ -49,8 +63,10 @@ export function startedNemeses(
   originNs: number,
 ): readonly RunningNemesis[] {
   const { options, plan = options.script?.faults, cluster, trial, writes } = context;
+  const { userNemeses } = context.definitions;
   const ports: FaultPorts = {
     cluster,
+    userNemeses,
     record: (operation) => context.record({ process: 'nemesis', ...operation }),
     trial,
     writes,
@@ -60,7 +76,11 @@ export function startedNemeses(
     const own = random.fork(`nemesis ${place}`);
     return {
       own,
-      nemesis: createNemesis(spec, { random: own, nodes: cluster.nodes, hosts: cluster.hosts }, options.timeLimitMs),
+      nemesis: createNemesis(
+        spec,
+        { random: own, nodes: cluster.nodes, hosts: cluster.hosts, userNemeses },
+        options.timeLimitMs,
+      ),
     };
   });
   const beginNs = cluster.clock.nowNs();

@@ -1,171 +1,82 @@
-import {
-  type FieldChecks,
-  isBoolean,
-  isListOf,
-  isNullOr,
-  isNumber,
-  isOptional,
-  isPair,
-  isRecord,
-  isRecordOf,
-  isRecordWith,
-  isText,
-  type ValueCheck,
-  wrongFieldsOf,
-} from '../base/value-checks.ts';
+import * as v from 'valibot';
+import { isRecord } from '../base/value-checks.ts';
 import { wrongInAnomaly, wrongInResult } from '../checker/result-shape.ts';
-import { clientAddressKinds } from '../cluster/cluster.ts';
-import { applications } from '../node/options.ts';
+import { runSpecSchema } from './spec/run-spec.ts';
 
-/* Checks for the JSON files in a run's folder. The files may be damaged, or come from another version of this program or from another person. */
+/* Schemas of stored JSON files. The files may be damaged, or come from another version of this program or from another person. */
 
-const isValidity: ValueCheck = (value) => isBoolean(value) || value === 'unknown';
-const isContinuations = isRecordWith({ fromMs: isNumber, count: isNumber, failed: isNumber });
-
-const testRecord: FieldChecks = {
-  name: isText,
-  command: isText,
-  runId: isText,
-  startedAt: isText,
-  versions: isRecordOf(isText),
-  cluster: isRecord,
-  traceOffsetsNs: isRecordOf(isNumber),
-  environment: isOptional(isRecordOf((value) => value === true || isNullOr(isText)(value))),
-  noReturn: isOptional(isRecordWith({ after: isContinuations, before: isNullOr(isContinuations) })),
-};
-
-const isPositive: ValueCheck = (value) => isNumber(value) && value > 0;
-const isCount: ValueCheck = (value) => Number.isSafeInteger(value) && Number(value) >= 0;
-const isRange: ValueCheck = (value) => isPair(value) && isListOf(isPositive)(value);
-const isOneOf =
-  (...names: readonly string[]): ValueCheck =>
-  (value) =>
-    names.some((name) => name === value);
-
-const runOptions: FieldChecks = {
-  backend: isOneOf('docker', 'sim'),
-  system: isText,
-  foreign: isNullOr(
-    isRecordWith({
-      module: isText,
-      options: isRecordOf(isText),
-      promise: isNullOr(isText),
-      failoverMs: isNullOr(isPositive),
-      dependencies: isOptional(isListOf(isText)),
-    }),
-  ),
-  nodes: isListOf(isText),
-  workload: isText,
-  workloadModule: isNullOr(isText),
-  workloadOptions: isOptional(isRecordOf(isPositive)),
-  nemeses: isListOf(isText),
-  plan: isOptional(isText),
-  timeLimitMs: isPositive,
-  quietMs: isOptional(isPositive),
-  convergenceTimeoutMs: isOptional(isPositive),
-  rate: isPositive,
-  concurrency: isPositive,
-  readers: isCount,
-  opTimeoutMs: isPositive,
-  patientTimeoutMs: isOptional(isPositive),
-  recoveryTimeoutMs: isPositive,
-  seed: isCount,
-  bug: isNullOr(isText),
-  timing: isNullOr(
-    isRecordWith({
-      electionTimeoutMs: isRange,
-      heartbeatIntervalMs: isPositive,
-      leaseClockDrift: isOptional(isNumber),
-    }),
-  ),
-  application: isOptional(isOneOf(...applications)),
-  paddingBytes: isOptional(isCount),
-  compaction: isNullOr(isRecordWith({ snapshotEvery: isPositive, keptEntries: isCount })),
-  limits: isRecord,
-  thread: isOptional(isBoolean),
-  engines: isListOf(isText),
-  clientAddresses: isOneOf(...clientAddressKinds),
-  world: isNullOr(isRecordWith({ linkLatencyUs: isRange, syncLatencyUs: isRange, readLatencyUs: isRange })),
-  watched: isBoolean,
-  script: isNullOr(
-    isRecordWith({
-      faults: isListOf(
-        isRecordWith({ name: isText, nemesis: isText, target: isRecord, startNs: isCount, stopNs: isCount }),
-      ),
-      operations: isListOf(
-        isRecordWith({
-          atNs: isCount,
-          client: isCount,
-          node: isText,
-          onlyReads: isBoolean,
-          random: (random) => isListOf(Number.isInteger)(random) && (random as readonly number[]).length === 4,
-        }),
-      ),
-      ending: isRecordWith({
-        kind: isOneOf('cut-off', 'recovery', 'reads', 'whole'),
-        only: isOptional(isNullOr(isListOf(isCount))),
-      }),
-    }),
-  ),
-};
-
-/** Lists the missing or invalid fields in `test.json`. */
-export function wrongInTestRecord(record: unknown): readonly string[] {
-  const options = isRecord(record) ? record['options'] : {};
-  return [
-    ...wrongFieldsOf(record, testRecord),
-    ...wrongFieldsOf(options, runOptions).map((field) => `options.${field}`),
-  ];
+/** Lists the paths of the missing or invalid fields of a document, down to the second level. */
+export function invalidFields(schema: v.GenericSchema, document: unknown): readonly string[] {
+  const paths = (v.safeParse(schema, document).issues ?? []).map(({ path = [] }) =>
+    path.slice(0, 2).map(({ key }) => key),
+  );
+  return [...new Set(paths.map((keys) => keys.join('.') || 'object'))].slice(0, 10);
 }
 
-const results: FieldChecks = {
-  valid: isValidity,
-  summary: isText,
-  checkers: isRecordOf(
-    (value) => wrongInResult(value) === null && isRecordWith({ unlisted: isOptional(isRecordOf(isNumber)) })(value),
-  ),
-  anomalies: isListOf((value) => wrongInAnomaly(value) === null),
-  faults: isListOf(
-    isRecordWith({
-      nemesis: isText,
-      description: isText,
-      startTime: isNumber,
-      endTime: isOptional(isNumber),
-      effective: isBoolean,
-      leavesQuorum: isBoolean,
-      evidence: isListOf(isText),
-      operations: isListOf(isNumber),
-    }),
-  ),
-  neverHit: isOptional(isListOf(isText)),
-};
+const number = v.pipe(v.number(), v.finite());
+const strings = v.array(v.string());
+const validity = v.union([v.boolean(), v.literal('unknown')]);
+const continuations = v.object({ fromMs: number, count: number, failed: number });
 
-export function wrongInResults(document: unknown): readonly string[] {
-  return wrongFieldsOf(document, results);
-}
-
-const isCommit = isOptional(isNullOr(isText));
-const isNightMark = isRecordWith({ id: isText, startedAt: isText, commit: isCommit });
-
-/** Validates an entry in `raft-chaos.failures.json`, the list of known failures. */
-export const isKnownFailure = isRecordWith({
-  fingerprint: isText,
-  command: isText,
-  first: isNightMark,
-  last: isNightMark,
-  cleanRuns: isNumber,
-  cleanRunsNeeded: isNumber,
-  test: isText,
+export const testRecordSchema = v.object({
+  name: v.string(),
+  command: v.string(),
+  runId: v.string(),
+  startedAt: v.string(),
+  options: runSpecSchema,
+  versions: v.record(v.string(), v.string()),
+  cluster: v.looseObject({}),
+  traceOffsetsNs: v.record(v.string(), number),
+  environment: v.optional(v.record(v.string(), v.nullable(v.union([v.literal(true), v.string()])))),
+  noReturn: v.optional(v.object({ after: continuations, before: v.nullable(continuations) })),
 });
 
-/** Validates a line in `nights/history.jsonl`. Each line describes a past night of test runs. */
-export const isPastNight = isRecordWith({
-  id: (id) => isText(id) && /^\w[\w.-]*$/.test(id),
-  startedAt: isText,
-  valid: isValidity,
-  counts: isRecordWith({ valid: isNumber, invalid: isNumber, disturbed: isNumber }),
-  groups: isListOf(isRecordWith({ fingerprint: isText, failed: isNumber, runs: isNumber })),
-  duringFaults: isRecordOf(isRecordWith({ ok: isNumber, all: isNumber })),
-  commit: isCommit,
-  recoveryMs: isOptional(isNullOr(isRecordWith({ median: isNumber, longest: isNumber }))),
+const checkerResult = v.pipe(
+  v.looseObject({ unlisted: v.optional(v.record(v.string(), number)) }),
+  v.check((result) => wrongInResult(result) === null),
+);
+
+export const resultsSchema = v.object({
+  valid: validity,
+  summary: v.string(),
+  // `v.record` alone accepts an array.
+  checkers: v.pipe(v.custom(isRecord), v.record(v.string(), checkerResult)),
+  anomalies: v.array(v.custom((anomaly) => wrongInAnomaly(anomaly) === null)),
+  faults: v.array(
+    v.object({
+      nemesis: v.string(),
+      description: v.string(),
+      startTime: number,
+      endTime: v.optional(number),
+      effective: v.boolean(),
+      leavesQuorum: v.boolean(),
+      evidence: strings,
+      operations: v.array(number),
+    }),
+  ),
+  neverHit: v.optional(strings),
+});
+
+const nightMark = v.object({ id: v.string(), startedAt: v.string(), commit: v.nullish(v.string()) });
+
+/** An entry in `raft-chaos.failures.json`, the list of known failures. */
+export const knownFailureSchema = v.object({
+  fingerprint: v.string(),
+  command: v.string(),
+  first: nightMark,
+  last: nightMark,
+  cleanRuns: number,
+  cleanRunsNeeded: number,
+  test: v.string(),
+});
+
+/** A line in `nights/history.jsonl`, which describes a past nightly run. */
+export const pastNightSchema = v.object({
+  ...nightMark.entries,
+  id: v.pipe(v.string(), v.regex(/^\w[\w.-]*$/)),
+  valid: validity,
+  counts: v.object({ valid: number, invalid: number, disturbed: number }),
+  groups: v.array(v.object({ fingerprint: v.string(), failed: number, runs: number })),
+  duringFaults: v.record(v.string(), v.object({ ok: number, all: number })),
+  recoveryMs: v.nullish(v.object({ median: number, longest: number })),
 });

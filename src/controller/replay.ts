@@ -8,7 +8,7 @@ import { type PlannedFault, planOf } from '../nemesis/plan.ts';
 import { judgeRun } from './judge-run.ts';
 import { readResults, readRunHistory, readTestRecord, runFiles, type TestRecord } from './run-folder.ts';
 import { failureName, failureOf } from './shrink/trial.ts';
-import { requireRunOptions } from './stored-options.ts';
+import type { Definitions } from './spec/definitions.ts';
 import type { StoredRun } from './stored-run.ts';
 
 export interface Original {
@@ -22,8 +22,8 @@ export interface Original {
 /**
  * Reads a stored run for replay. Throws a UsageError if the folder does not contain a run, or if the run's history is missing or has been modified.
  */
-export function readOriginal(folder: string): Original {
-  const test = readCheckedTest(folder);
+export function readOriginal(folder: string, { workload }: Definitions = {}): Original {
+  const test = readTestRecord(folder);
   const path = join(folder, runFiles.history);
   if (fileIn(folder, runFiles.history) === null) {
     const why = test.ending === undefined ? 'the run ended before anything was done' : 'it was removed since';
@@ -36,13 +36,8 @@ export function readOriginal(folder: string): Original {
     });
   }
   const { operations } = readRunHistory(folder);
-  const results = readResults(folder) ?? judgeRun(test.options, operations);
+  const results = readResults(folder) ?? judgeRun(test.options, operations, { workload });
   return { test, results, historySha256, plan: planOf(operations) };
-}
-
-function readCheckedTest(folder: string): TestRecord {
-  const stored = readTestRecord(folder);
-  return { ...stored, options: requireRunOptions(stored.options, join(folder, runFiles.test)) };
 }
 
 function remedyWithoutHistory({ command, options }: TestRecord): string {
@@ -66,11 +61,11 @@ export interface SimulatedOriginal {
 }
 
 /** Reads a simulated run for replay. Returns null for a Docker run. Throws a UsageError if `test.json` is missing or malformed. */
-export function readSimulated(folder: string): SimulatedOriginal | null {
-  const test = readCheckedTest(folder);
+export function readSimulated(folder: string, definitions: Definitions = {}): SimulatedOriginal | null {
+  const test = readTestRecord(folder);
   if (test.options.backend !== 'sim') return null;
   try {
-    return { ...readOriginal(folder), damage: null };
+    return { ...readOriginal(folder, definitions), damage: null };
   } catch (damage) {
     if (!(damage instanceof UsageError)) throw damage;
     return { test, results: readResults(folder), historySha256: test.ending?.historySha256 ?? null, damage };

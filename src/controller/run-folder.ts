@@ -18,12 +18,12 @@ import { shellWord } from '../base/shown-text.ts';
 import type { Results } from '../checker/verdict.ts';
 import { parseJson, withoutBigints } from '../history/formats/json.ts';
 import { type ReadFile, readHistory } from '../history/read-file.ts';
+import { isModule } from '../nemesis/spec.ts';
 import type { StoredEnvironment } from '../system/module-environment.ts';
-import type { RunOptions } from './options.ts';
-import { wrongInResults, wrongInTestRecord } from './record-shapes.ts';
-import { commandOf } from './run-command.ts';
+import { invalidFields, resultsSchema, testRecordSchema } from './record-shapes.ts';
 import type { NoReturn } from './shrink/no-return.ts';
-import { requireRunOptions } from './stored-options.ts';
+import { commandOf, isInline } from './spec/command.ts';
+import type { RunSpec } from './spec/run-spec.ts';
 
 /** The files in `runs/<test>/<time>/`. They are written as the run progresses, so the run can be judged even if the controller crashes. */
 export const runFiles = {
@@ -43,7 +43,7 @@ export interface TestRecord {
   readonly startedAt: string;
   /** The command that repeats the run, including the seed. */
   readonly command: string;
-  readonly options: RunOptions;
+  readonly options: RunSpec;
   readonly versions: Readonly<Record<string, string>>;
   /** Facts that the backend reports, such as versions, image digests and addresses. */
   readonly cluster: Readonly<Record<string, unknown>>;
@@ -168,43 +168,45 @@ export function writeRunJson(folder: string, name: string, document: TestRecord 
  */
 export function readTestRecord(folder: string): TestRecord {
   const record = readRunJson(folder, runFiles.test);
-  const wrong = wrongInTestRecord(record);
-  if (wrong.length === 0) return { ...(record as TestRecord), command: commandOfStored(record as TestRecord, folder) };
-  throw new UsageError('bad-run', `${join(folder, runFiles.test)} lacks ${wrong.join(', ')}`, {
-    remedy:
-      'The file was damaged or is of another version; restore it, or judge the history alone: `raft-chaos check`.',
-  });
-}
-
-/**
- * The command that repeats a stored run. For a replay or a scripted run, the command refers to the run's folder, because the faults cannot be given
- * as command-line options.
- */
-function commandOfStored({ command, options }: TestRecord, folder: string): string {
-  try {
-    const checked = requireRunOptions(options, join(folder, runFiles.test));
-    return checked.script !== null || command.startsWith('raft-chaos replay ')
-      ? replayCommandOf(folder, checked)
-      : commandOf(checked);
-  } catch (error) {
-    if (error instanceof UsageError) return '# no command: this version does not support these options';
-    throw error;
+  const invalid = invalidFields(testRecordSchema, record);
+  if (invalid.length > 0) {
+    throw new UsageError('bad-run', `${join(folder, runFiles.test)} has no valid ${invalid.join(', ')}`, {
+      remedy:
+        'The file is damaged or from another version. Restore it, or check the history alone: `raft-chaos check`.',
+    });
   }
+  const test = record as TestRecord;
+  // The faults of a replay or a script cannot be given as options.
+  const isReplay = test.options.script !== null || test.command.startsWith('raft-chaos replay ');
+  const command = isReplay ? replayCommandOf(folder, test.options) : commandOf(test.options);
+  // A call of the API is not quoted for a shell.
+  return { ...test, command: command.startsWith('raft-chaos ') ? command : `# ${command}` };
 }
 
-export function replayCommandOf(folder: string, { foreign }: RunOptions): string {
-  const system = foreign === null ? '' : ` --system ${shellWord(foreign.module)}`;
-  return `raft-chaos replay ${shellWord(folder)}${system}`;
+export function replayCommandOf(folder: string, { system, workload, nemeses }: RunSpec): string {
+  const modules = {
+    system: system.module,
+    workload: workload.module,
+    nemesis: nemeses.flatMap(({ name }) => (isModule(name) ? name : [])).join(',') || null,
+  };
+  if (Object.values(modules).some(isInline)) {
+    const names = Object.entries(modules).flatMap(([name, path]) => (path === null ? [] : name));
+    return `replay(${JSON.stringify(folder)}, { ${names.join(', ')} })`;
+  }
+  const flags = Object.entries(modules).flatMap(([name, path]) =>
+    path === null ? [] : `--${name} ${shellWord(path)}`,
+  );
+  return ['raft-chaos replay', shellWord(folder), ...flags].join(' ');
 }
 
 /** Reads a run's results. Returns null if the run has not been judged. Throws a UsageError if the file is corrupt. */
 export function readResults(folder: string): Results | null {
   if (fileIn(folder, runFiles.results) === null) return null;
   const results = readRunJson(folder, runFiles.results);
-  const wrong = wrongInResults(results);
+  const wrong = invalidFields(resultsSchema, results);
   if (wrong.length === 0) return { ...(results as Results), stats: (results as Partial<Results>).stats ?? {} };
   const path = join(folder, runFiles.results);
-  throw new UsageError('bad-run', `${path} lacks ${wrong.join(', ')}`, {
+  throw new UsageError('bad-run', `${path} has no valid ${wrong.join(', ')}`, {
     remedy: `The file was damaged or is of another version: remove it, then judge the run again: \`raft-chaos check ${shellWord(folder)}\`.`,
   });
 }

@@ -18,7 +18,7 @@ import { finishWorkload } from '../workload/final-reads.ts';
 import { guardedRun } from '../workload/guarded-run.ts';
 import { typedClient } from '../workload/typed-client.ts';
 import type { Workload, WorkloadRun } from '../workload/workload.ts';
-import { openerOf, workloadOf } from '../workload/workloads.ts';
+import { openerOf } from '../workload/workloads.ts';
 import { Clients, type OperationAsked, type RecordOperation } from './clients.ts';
 import { awaitConvergence } from './convergence.ts';
 import { CrashWatch } from './crash-watch.ts';
@@ -28,11 +28,11 @@ import { type ClockReadings, hasNoLeader, noLeader, synchronize } from './first-
 import { stopped } from './harness-failure.ts';
 import { MachineWatch, toleranceOf } from './machine-watch.ts';
 import { type FaultContext, lateNodes, requireInjectable, startedNemeses } from './nemeses.ts';
-import { hasUntestedClients } from './own-system.ts';
 import { awaitRecovery, requireWorkingClients } from './recovery.ts';
 import { watchRoles } from './role-watch.ts';
 import { damagedBy } from './run-tally.ts';
 import { wholeEnding } from './script.ts';
+import { workloadOf } from './spec/definitions.ts';
 import { writeWatch } from './write-watch.ts';
 
 export interface RunContext extends FaultContext {
@@ -49,8 +49,8 @@ export interface RunContext extends FaultContext {
 
 interface TriedContext extends RunContext {
   /**
-   * Tests the failover time that a user's system promises, by keeping the first fault active until clients are served again or that time has clearly
-   * passed. Undefined for the built-in Raft node and for systems that promise no failover time.
+   * Tests the failover time that the system guarantees, by keeping the first fault active until clients are served again or that time has clearly
+   * passed. Undefined for systems that state no failover time.
    */
   readonly trial: FailoverTrial | undefined;
   readonly writes: WriteWatch;
@@ -79,12 +79,12 @@ export interface RunStart extends ClockReadings {
 export async function executeRun(given: RunContext): Promise<void> {
   requireInjectable(given);
   const { options, cluster, interrupt, enter, random = seekableRandom(options.seed) } = given;
-  const failoverMs = options.foreign?.failoverMs ?? null;
+  const { failoverMs } = options.system;
   const trial = failoverMs === null ? undefined : failoverTrial(cluster.clock, failoverMs);
   const nodes = servingNodes(cluster);
   const writes = writeWatch(nodes, options.recoveryTimeoutMs);
   const damagedNodes = new Set<string>();
-  const workload = workloadOf(options);
+  const workload = workloadOf(options, given.definitions);
   const history: Operation[] = [];
   const record: RecordOperation = (operation) => {
     for (const node of damagedBy(operation)) damagedNodes.add(node);
@@ -108,11 +108,11 @@ export async function executeRun(given: RunContext): Promise<void> {
   failed.catch(() => {});
   const keyPrefix =
     cluster.backend === 'docker' && isProject(cluster.system.image) ? `${cluster.plan.id.slice(0, 8)}-` : '';
-  const ofWorkload = { ...workload.options, ...options.workloadOptions };
+  const ofWorkload = { ...workload.options, ...options.workload.options };
   const load = guardedRun(workload, { keyPrefix, nodes, clock, random: workloadRandom, options: ofWorkload }, fail);
-  const { opTimeoutMs, patientTimeoutMs = opTimeoutMs } = options;
+  const [shortTimeoutMs, longTimeoutMs] = options.opTimeoutMs;
   const open = (node: string, isPatient: boolean) =>
-    openClient(cluster, workload, node, isPatient ? patientTimeoutMs : opTimeoutMs, () => machine.lostMs);
+    openClient(cluster, workload, node, isPatient ? longTimeoutMs : shortTimeoutMs, () => machine.lostMs);
   const clients = new Clients(
     {
       ...{ clock, random: random.fork('clients'), record, workload: load, workloadRandom, open },
@@ -168,7 +168,8 @@ export async function executeRun(given: RunContext): Promise<void> {
     machine.recordTo(record);
     const isTraced = cluster.backend === 'sim' && cluster.system.observer?.traces !== undefined;
     if (cluster.system.status !== undefined && !isTraced) stopWatching = watchRoles(cluster, record);
-    if (hasUntestedClients(options)) {
+    // A script comes from a run that has already passed this check.
+    if (cluster.system.tuning?.skipSetupChecks !== true && options.script === null) {
       const limit = machine.deadline(options.recoveryTimeoutMs);
       const deadline = { isOver: () => hasFailed || interrupt.requested || limit.isOver() };
       record({ type: 'invoke', process: 'nemesis', f: firstOperations });
@@ -182,7 +183,7 @@ export async function executeRun(given: RunContext): Promise<void> {
     await loadAndHurt(context, clients, random, synchronized.originNs, failed);
     if (options.script?.ending.kind !== 'cut-off') await recoverAndRead(context, clients, load, machine, crashes);
     await Promise.race([failed, null]);
-    const failing = options.foreign === null ? null : failingOutput(cluster, damagedNodes);
+    const failing = failingOutput(cluster, damagedNodes);
     if (failing !== null) observed('node-logs', null, failing);
   } finally {
     clients.close();
@@ -264,7 +265,7 @@ async function loadAndHurt(
 }
 
 async function recoverAndRead(
-  { options, cluster, record, enter, interrupt, history }: TriedContext,
+  { options, definitions, cluster, record, enter, interrupt, history }: TriedContext,
   clients: Clients,
   workload: WorkloadRun,
   machine: MachineWatch,
@@ -288,8 +289,8 @@ async function recoverAndRead(
     });
   }
   // Record which network connections each node has opened. This is a good time, because every node has just served a client and so has opened all
-  // that it needs. Skip this for the built-in Raft node, whose connections never vary.
-  if (options.foreign !== null) {
+  // that it needs.
+  if (cluster.system.tuning?.skipSetupChecks !== true) {
     record({ type: 'invoke', process: 'nemesis', f: connectionsSeen });
     const value = await cluster.connections().catch(() => []);
     record({ type: 'info', process: 'nemesis', f: connectionsSeen, value });
@@ -300,21 +301,23 @@ async function recoverAndRead(
   }
   await ended;
   if (ending.kind === 'recovery') return;
-  if (options.quietMs !== undefined && nodes.length > 0 && !interrupt.requested) {
+  const { quietTimeMs = 0 } = options;
+  if (quietTimeMs > 0 && nodes.length > 0 && !interrupt.requested) {
     enter('quiet time');
     const sleeper = cancellableSleep(cluster.clock);
     const forget = interrupt.onRequest(() => sleeper.cancel());
-    await sleeper.sleep(options.quietMs);
+    await sleeper.sleep(quietTimeMs);
     forget();
   }
   enter('final reads');
   const only = ending.kind === 'reads' ? ending.only : null;
   const [run, { clock }] = [withFinalReads(workload, only), cluster];
-  if (workloadOf(options).converges !== true || nodes.length === 0)
+  const definition = workloadOf(options, definitions);
+  if (definition.converges !== true || nodes.length === 0)
     return finishWorkload(run, { nodes, clock }, perform, machine.deadline(timeoutMs));
   record({ type: 'invoke', process: 'nemesis', f: convergenceWait });
   const ports = { clock, perform, history, interrupt, deadlineAfter: machine.deadline.bind(machine) };
-  const value = await awaitConvergence(options, run, nodes, ports);
+  const value = await awaitConvergence(options, definition, run, nodes, ports);
   record({ type: 'info', process: 'nemesis', f: convergenceWait, value });
 }
 

@@ -1,3 +1,4 @@
+import * as v from 'valibot';
 import type { RandomPlace } from '../base/random.ts';
 import type { PlannedFault } from '../nemesis/plan.ts';
 
@@ -36,3 +37,25 @@ export type Ending =
   | { readonly kind: 'reads'; readonly only: readonly number[] | null };
 
 export const wholeEnding: Ending = { kind: 'whole' };
+
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+const integer = v.pipe(v.number(), v.integer());
+
+export const scriptSchema: v.GenericSchema<unknown, Script> = v.object({
+  faults: v.array(
+    v.object({ name: v.string(), nemesis: v.string(), target: v.looseObject({}), startNs: count, stopNs: count }),
+  ),
+  operations: v.array(
+    v.object({
+      atNs: count,
+      client: count,
+      node: v.string(),
+      onlyReads: v.boolean(),
+      random: v.strictTuple([integer, integer, integer, integer]),
+    }),
+  ),
+  ending: v.variant('kind', [
+    v.object({ kind: v.picklist(['cut-off', 'recovery', 'whole']) }),
+    v.object({ kind: v.literal('reads'), only: v.nullable(v.array(count)) }),
+  ]),
+});

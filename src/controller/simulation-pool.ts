@@ -1,26 +1,44 @@
 import { availableParallelism } from 'node:os';
+import { setImmediate } from 'node:timers/promises';
 import { AbortedError } from '../base/errors.ts';
 import { patientTimeout } from '../base/real/patience.ts';
 import { Subprocess } from '../base/subprocess/subprocess.ts';
+import type { StoredEnvironment } from '../system/module-environment.ts';
 import { stopped } from './harness-failure.ts';
+import type { WorkerTask } from './simulation-worker.ts';
+import { isInline } from './spec/command.ts';
+import { definitionsOf, type LoadedCode } from './spec/user-module.ts';
+
+/** The code that the runs of a pool need, and the environment variables of the stored run that they derive from. */
+export interface PoolCode extends LoadedCode {
+  readonly environment?: StoredEnvironment | undefined;
+}
 
 /** Simulations allocate many short-lived objects. A larger young generation reduces garbage collection overhead. */
 const execArgv = ['--max-semi-space-size=22', ...process.execArgv.filter((flag) => /^--(max|cpu-prof)/.test(flag))];
 
-/** A pool of processes for simulated runs. If a run hangs or exhausts its memory, only that run fails. Threads would share a fatal error of V8. */
+/**
+ * A pool of processes for simulated runs. If a run hangs or exhausts its memory, only that run fails. Threads would share a fatal error of V8.
+ * Inline definitions cannot be sent to other processes, so their runs execute in this one, one at a time.
+ */
 export class SimulationPool<Task extends object, Result> {
   readonly count: number;
   readonly #worker: URL;
+  readonly #code: PoolCode;
+  readonly #isInProcess: boolean;
   readonly #all = new Set<Subprocess>();
   readonly #idle: Subprocess[] = [];
   readonly #queue: (() => void)[] = [];
   #running = 0;
   #isEnded = false;
 
-  /** `worker` is the URL of the module whose default export executes one run. */
-  constructor(worker: URL, maxCount = Number.POSITIVE_INFINITY) {
-    this.count = Math.min(maxCount, availableParallelism());
+  /** `worker` is the URL of the module whose default export executes one run. It receives the task and the `Definitions`. */
+  constructor(worker: URL, code: PoolCode, maxCount = Number.POSITIVE_INFINITY) {
+    const { system, workload, userNemeses } = code;
+    this.#isInProcess = [system.module, workload?.module ?? null, ...(userNemeses?.keys() ?? [])].some(isInline);
+    this.count = this.#isInProcess ? 1 : Math.min(maxCount, availableParallelism());
     this.#worker = worker;
+    this.#code = code;
   }
 
   /** Executes a run with a simulated duration of `timeLimitMs`. Rejects with an AbortedError if its process dies or takes too long. */
@@ -28,6 +46,11 @@ export class SimulationPool<Task extends object, Result> {
     if (++this.#running > this.count) await new Promise<void>((resolve) => this.#queue.push(resolve));
     try {
       if (this.#isEnded) throw stopped('at once');
+      if (this.#isInProcess) {
+        // Let signals and timers through between runs.
+        await setImmediate();
+        return await (await import(this.#worker.href)).default(task, definitionsOf(this.#code));
+      }
       return await this.#runIn(this.#idle.pop() ?? new Subprocess({ execArgv }), task, timeoutMs);
     } finally {
       this.#running--;
@@ -47,6 +70,13 @@ export class SimulationPool<Task extends object, Result> {
 
   #runIn(subprocess: Subprocess, task: Task, timeoutMs: number): Promise<Result> {
     this.#all.add(subprocess);
+    const { system, workload, userNemeses, environment = {} } = this.#code;
+    const modules = {
+      system: system.module ?? undefined,
+      workload: workload?.module ?? undefined,
+      nemesis: [...(userNemeses?.keys() ?? [])],
+    };
+    const request: WorkerTask = { worker: this.#worker.href, modules, environment, task };
     return new Promise((resolve, reject) => {
       const fail = (error: unknown): void => {
         reject(error);
@@ -57,7 +87,10 @@ export class SimulationPool<Task extends object, Result> {
         if (subprocess.child.connected) this.#idle.push(subprocess);
         resolve(result);
       };
-      void subprocess.call<Result>(this.#worker, task).then(succeed, fail).finally(cancel);
+      void subprocess
+        .call<Result>(new URL('./simulation-worker.js', import.meta.url), request)
+        .then(succeed, fail)
+        .finally(cancel);
     });
   }
 }

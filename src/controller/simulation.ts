@@ -9,39 +9,36 @@ import { SimCluster, type SimOptions } from '../cluster/sim/sim-cluster.ts';
 import type { Operation } from '../history/operation.ts';
 import { HistoryWriter } from '../history/writer.ts';
 import type { PlannedFault } from '../nemesis/plan.ts';
-import type { SystemDefinition } from '../system/definition.ts';
 import type { OperationAsked } from './clients.ts';
 import { convergenceTimeoutMsOf, maxConvergenceTimeouts } from './convergence.ts';
 import { driveRun } from './drive.ts';
 import { judgeRun } from './judge-run.ts';
-import type { RunOptions } from './options.ts';
-import { testedSystem } from './own-system.ts';
 import { executeRun } from './run.ts';
+import { type Definitions, systemOf } from './spec/definitions.ts';
+import type { RunSpec } from './spec/run-spec.ts';
 
-/** Creates the simulated cluster for a run. `system` is the definition from the user's module, and is omitted for the built-in Raft node. */
+/** Creates the simulated cluster for a run. */
 export function createSimulation(
-  options: RunOptions,
-  { system, ...more }: Pick<SimOptions, 'traced' | 'random'> & { readonly system?: SystemDefinition | undefined },
+  options: RunSpec,
+  { system, ...more }: Pick<SimOptions, 'traced' | 'random'> & Pick<Definitions, 'system'>,
 ): SimCluster {
-  const { nodes, seed, foreign, timeLimitMs, recoveryTimeoutMs, watched } = options;
-  const { linkLatencyUs, syncLatencyUs, readLatencyUs } = present(
-    options.world,
-    'the options of a simulation have its world',
-  );
+  const { nodes, seed, timeLimitMs, recoveryTimeoutMs, watched } = options;
+  const { link, sync, read } = present(options.latencyUs, 'a simulation has latencies');
   const convergenceMs = maxConvergenceTimeouts * convergenceTimeoutMsOf(options);
   const patienceMs = 2 * timeLimitMs + 10 * recoveryTimeoutMs + convergenceMs + 600_000;
-  const disk = { syncLatency: uniform(syncLatencyUs), readLatency: uniform(readLatencyUs) };
-  const world = { linkLatency: uniform(linkLatencyUs), ...disk };
-  const same = {
-    system: testedSystem(options, system),
+  return new SimCluster({
+    runId: 'simulation',
+    system: systemOf(options, { system }),
     nodes,
     seed,
-    systemOptions: foreign?.options ?? {},
+    systemOptions: options.system.options,
     watched,
     patienceMs,
+    linkLatency: uniform(link),
+    syncLatency: uniform(sync),
+    readLatency: uniform(read),
     ...more,
-  };
-  return new SimCluster({ runId: 'simulation', ...same, ...world });
+  });
 }
 
 function uniform([lowUs, highUs]: Range): Delays {
@@ -49,7 +46,7 @@ function uniform([lowUs, highUs]: Range): Delays {
 }
 
 /** Estimates a run's CPU cost. One unit is the cost of simulating three idle nodes for one second. */
-export function simulationCost({ nodes, timeLimitMs, rate, script }: RunOptions): number {
+export function simulationCost({ nodes, timeLimitMs, rate, script }: RunSpec): number {
   const operations = script?.operations.length ?? (rate * timeLimitMs) / 1000;
   return (1 + timeLimitMs / 1000 + operations / 30) * (nodes.length / 3);
 }
@@ -68,9 +65,7 @@ export interface SimulatedRun extends Happened {
   readonly results: Results;
 }
 
-export interface SimulationExtras {
-  /** The definition of the system under test. Absent for the built-in Raft node. */
-  readonly system?: SystemDefinition | undefined;
+export interface SimulationExtras extends Definitions {
   /** A fixed list of faults to inject. If absent, the nemeses choose the faults. */
   readonly plan?: readonly PlannedFault[];
   readonly prepare?: (cluster: SimCluster) => void;
@@ -87,18 +82,18 @@ export interface Renewal {
 }
 
 /** Simulates a run and judges it. Rejects if the harness fails or the nodes do not elect an initial leader. */
-export async function simulateRun(options: RunOptions, extras?: SimulationExtras): Promise<SimulatedRun> {
+export async function simulateRun(options: RunSpec, extras?: SimulationExtras): Promise<SimulatedRun> {
   const happened = await simulateUnjudged(options, extras);
-  return { ...happened, results: judgeRun(options, happened.operations) };
+  return { ...happened, results: judgeRun(options, happened.operations, { workload: extras?.workload }) };
 }
 
 /** Simulates a run without judging it. */
 export async function simulateUnjudged(
-  options: RunOptions,
-  { system, plan, prepare, operationAsked, renewal }: SimulationExtras = {},
+  options: RunSpec,
+  { plan, prepare, operationAsked, renewal, ...definitions }: SimulationExtras = {},
 ): Promise<Happened> {
   const random = renewableRandom(options.seed);
-  const cluster = createSimulation(options, { system, traced: false, random });
+  const cluster = createSimulation(options, { system: definitions.system, traced: false, random });
   const { clock } = cluster;
   prepare?.(cluster);
   const hash = createHash('sha256');
@@ -107,10 +102,10 @@ export async function simulateUnjudged(
   try {
     await driveRun(
       cluster,
-      options,
       clock.promise<void>((resolve, reject) => {
         executeRun({
           options,
+          definitions,
           ...(plan === undefined ? {} : { plan }),
           ...(operationAsked === undefined ? {} : { operationAsked }),
           cluster,

@@ -22,7 +22,6 @@ import { driveRun } from './drive.ts';
 import { searchNodeLogs } from './failing-lines.ts';
 import { stopped, withFailure } from './harness-failure.ts';
 import { judgeRun, stoppedEarly } from './judge-run.ts';
-import type { RunOptions } from './options.ts';
 import { executeRun, type Phase, type RunStart } from './run.ts';
 import {
   createRunFolder,
@@ -35,13 +34,13 @@ import {
 } from './run-folder.ts';
 import { type OperationCounts, RunTally } from './run-tally.ts';
 import type { NoReturn } from './shrink/no-return.ts';
+import { type Definitions, systemOf } from './spec/definitions.ts';
+import type { RunSpec } from './spec/run-spec.ts';
 import { readNodeLogs } from './stored-logs.ts';
 import { versions } from './versions.ts';
 
-export interface StoredRunRequest {
-  readonly options: RunOptions;
-  /** The definition of the system under test. Absent for the built-in Raft node. */
-  readonly system?: SystemDefinition | undefined;
+export interface StoredRunRequest extends Definitions {
+  readonly options: RunSpec;
   /** A fixed list of faults to inject. If absent, the nemeses choose the faults. */
   readonly plan?: readonly PlannedFault[];
   /** The time in the run after which its failure is all but inevitable, if an earlier analysis of the same run has determined it. */
@@ -79,7 +78,7 @@ export interface StoredRun {
   readonly test: TestRecord;
   readonly results: Results;
   readonly operations: readonly Operation[];
-  /** The system-specific code from the user's module for inspecting nodes, for example by parsing their traces. Undefined if there is none. */
+  /** The system's code for inspecting nodes, for example by parsing their traces. Undefined if there is none. */
   readonly observer: SystemObserver | undefined;
   /** The hash of `history.jsonl`. Two simulated runs with the same hash are identical. */
   readonly historySha256: string;
@@ -92,12 +91,10 @@ export interface StoredRun {
 export async function storedRun(request: StoredRunRequest): Promise<StoredRun> {
   const { options, interrupt } = request;
   const runId = randomUUID();
-  const folder = createRunFolder(request.runsDirectory, testName(options), new Date());
-  const system =
-    request.system === undefined || options.backend === 'sim'
-      ? request.system
-      : withDriverErrors(request.system, (error) => recorder.driverRaised(error));
-  const cluster = await createCluster(options, system, runId, request.say);
+  const folder = createRunFolder(request.runsDirectory, testName(request), new Date());
+  const system = systemOf(options, request);
+  const driven = options.backend === 'sim' ? system : withDriverErrors(system, (error) => recorder.driverRaised(error));
+  const cluster = await createCluster(options, { ...request, system: driven }, runId, request.say);
   const recorder = new Recorder(cluster, folder, request, runId);
   // The stop is part of the history, so that checking the folder again gives the same verdict.
   const forget = interrupt.onRequest(() => {
@@ -108,9 +105,9 @@ export async function storedRun(request: StoredRunRequest): Promise<StoredRun> {
     await Promise.race([
       driveRun(
         cluster,
-        options,
         executeRun({
           options,
+          definitions: request,
           ...(request.plan === undefined ? {} : { plan: request.plan }),
           cluster,
           interrupt,
@@ -139,7 +136,7 @@ export async function storedRun(request: StoredRunRequest): Promise<StoredRun> {
   // Judge the history even if the harness failed. A harness error must not mask a failure in the system under test.
   recorder.enter('judging');
   const wasStopped = interrupt.requested;
-  const judged = judgeRun(options, operations);
+  const judged = judgeRun(options, operations, { workload: request.workload });
   // Checking blocks the thread, so a signal that came meanwhile is handled only now.
   await sleep(1);
   const failed = harnessFailure ?? (interrupt.requested && !wasStopped ? stopped('during the check') : null);
@@ -151,7 +148,7 @@ export async function storedRun(request: StoredRunRequest): Promise<StoredRun> {
     ...environmentOf(options),
     ending: { historySha256, interrupted: interrupt.requested },
   };
-  const { observer } = request.system ?? {};
+  const { observer } = system;
   const run = { folder, detached, test, results, operations, observer, historySha256, failure: failed };
   try {
     writeRunJson(folder, runFiles.results, results);
@@ -244,13 +241,14 @@ function withFolder(error: ChaosError, folder: string): ChaosError {
 }
 
 /** The test's name, which is also its folder name under `runs/`. */
-function testName(options: RunOptions): string {
-  const nemeses = new Set(options.nemeses.map((spec) => kindNamed(spec.split(':')[0] ?? spec).name));
-  return [options.system, options.workload, ...nemeses, ...(options.bug === null ? [] : [options.bug])].join('-');
+function testName({ options: { system, workload, nemeses, bug }, userNemeses }: StoredRunRequest): string {
+  const kinds = new Set(nemeses.map(({ name }) => kindNamed(name, userNemeses).name));
+  return [system.name, workload.name, ...kinds, ...(bug === null ? [] : [bug])].join('-');
 }
 
-function environmentOf({ backend, foreign }: RunOptions): Pick<TestRecord, 'environment'> {
-  return backend === 'sim' && foreign !== null ? { environment: recordedEnvironment() } : {};
+/** The variables that the system's module has read, which a replay needs. */
+function environmentOf({ backend, system }: RunSpec): Pick<TestRecord, 'environment'> {
+  return backend === 'sim' && system.module !== null ? { environment: recordedEnvironment() } : {};
 }
 
 const mostDriverErrors = 1000;
@@ -286,7 +284,7 @@ class Recorder {
     const unknownYet = { cluster: {}, traceOffsetsNs: {} };
     const known = noReturn === undefined ? {} : { noReturn };
     this.test = {
-      name: testName(options),
+      name: testName(request),
       runId,
       startedAt,
       command,

@@ -4,6 +4,7 @@ import { systemAnswer } from '../cluster/status.ts';
 import type { ClusterPlan, SystemOption } from '../system/definition.ts';
 import { TestedNode } from '../system/tested-node.ts';
 import type { Evidence, Fault, NemesisKind } from './nemesis.ts';
+import { scheduleOptions } from './schedule.ts';
 import { leavesQuorum, NodeTargets, nodesOf, targetOption } from './targets.ts';
 
 /**
@@ -26,7 +27,7 @@ export interface NemesisDefinition<Seen = unknown> {
   /** Observes one node. Called before the fault, after it has started, and just before it ends. */
   readonly observe: (node: TestedNode, plan: ClusterPlan) => Promise<Seen>;
   /** Determines from the observations whether a node was affected. `during` is null if the node did not respond within one second. */
-  readonly hasEffect: (before: Seen, during: Seen | null) => boolean;
+  hasEffect(before: Seen, during: Seen | null): boolean;
 }
 
 export interface OwnFault {
@@ -55,9 +56,14 @@ export function defineNemesis<Seen>(definition: NemesisDefinition<Seen>): Nemesi
   });
 }
 
-/** Adapts a user-defined nemesis to the interface used by the built-in nemeses. */
+/** Adapts a user-defined nemesis to the interface used by the built-in nemeses. Throws a UsageError if the name of an option is taken. */
 export function nemesisKindOf<Seen>(definition: NemesisDefinition<Seen>): NemesisKind {
   const { name, summary, options: own = {} } = definition;
+  const taken = Object.keys(own).find((option) => Object.hasOwn(scheduleOptions, option));
+  if (taken !== undefined) {
+    const remedy = 'Give your option another name.';
+    throw new UsageError('bad-nemesis', `nemesis ${name}: every nemesis has the option ${taken} already`, { remedy });
+  }
   const summaries = Object.entries(own).map(([option, about]) => [option, `${about.summary} (${about.default})`]);
   return {
     name,

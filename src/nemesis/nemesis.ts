@@ -111,7 +111,11 @@ export interface NemesisKind {
   readonly atLeader?: Readonly<Record<string, string>>;
 }
 
+/** User-defined nemeses, by module. */
+export type UserNemeses = ReadonlyMap<string, NemesisKind>;
+
 export interface NemesisContext {
+  readonly userNemeses?: UserNemeses | undefined;
   readonly random: Random;
   readonly nodes: readonly string[];
   /** The nodes, grouped by the machine they run on. By default, all nodes share one machine. */

@@ -23,7 +23,7 @@ export function plannedFaults(plan: readonly PlannedFault[], ports: FaultPorts, 
     const known = await whoLeads(ports);
     await until(planned.startNs);
     if (sleeper.isCancelled) return;
-    const fault = kindNamed(planned.nemesis).aim(planned.target, ports.cluster);
+    const fault = kindNamed(planned.nemesis, ports.userNemeses).aim(planned.target, ports.cluster);
     await inflict(ports, { ...planned, fault, ...known }, () => until(planned.stopNs));
   };
   const run = async (): Promise<void> => {

@@ -5,12 +5,13 @@ import { type Cluster, servingNodes } from '../cluster/cluster.ts';
 import { findLeader } from '../cluster/status.ts';
 import type { Operation } from '../history/operation.ts';
 import type { StepKind } from '../system/observer.ts';
-import type { ChosenFault, Fault, FaultTarget, Nemesis, Repetition, Schedule } from './nemesis.ts';
+import type { ChosenFault, Fault, FaultTarget, Nemesis, Repetition, Schedule, UserNemeses } from './nemesis.ts';
 import { untilStep } from './steps.ts';
 
 /** The cluster to inject faults into, and the function that records those faults. */
 export interface FaultPorts {
   readonly cluster: Cluster;
+  readonly userNemeses?: UserNemeses | undefined;
   readonly record: (operation: Pick<Operation, 'type' | 'f' | 'value'>) => void;
   /** The test of the run's first failover, or undefined if the run has no such test. */
   readonly trial?: FailoverTrial | undefined;

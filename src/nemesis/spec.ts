@@ -1,6 +1,6 @@
 import { didYouMean, noSuchName, UsageError } from '../base/errors.ts';
+import { formatPairs } from '../base/options.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import { type NemesisDefinition, nemesisKindOf } from './define-nemesis.ts';
 import { clock } from './faults/clock.ts';
 import { directory } from './faults/directory.ts';
 import { disk } from './faults/disk.ts';
@@ -13,7 +13,7 @@ import { power } from './faults/power.ts';
 import { restart } from './faults/restart.ts';
 import { transfer } from './faults/transfer.ts';
 import { upgrade } from './faults/upgrade.ts';
-import type { ChosenFault, FaultTarget, Nemesis, NemesisContext, NemesisKind } from './nemesis.ts';
+import type { ChosenFault, FaultTarget, Nemesis, NemesisContext, NemesisKind, UserNemeses } from './nemesis.ts';
 import { defaultEvery, requireTime, scheduleOf, scheduleOptions } from './schedule.ts';
 
 export const nemesisKinds: readonly NemesisKind[] = [
@@ -31,65 +31,70 @@ export const nemesisKinds: readonly NemesisKind[] = [
   restart,
 ];
 
-/** User-defined nemeses, keyed by the path of the defining module. */
-const ownKinds = new Map<string, NemesisKind>();
-
-/**
- * Registers a user-defined nemesis, so that its `module` path can be used as a nemesis name. Throws a UsageError if the name of the nemesis or of one
- * of its options is already taken.
- */
-export function addNemesis<Seen>(module: string, definition: NemesisDefinition<Seen>): void {
-  const kind = nemesisKindOf(definition);
-  const others = [...ownKinds].flatMap(([other, { name }]) => (other === module ? [] : [name]));
-  if ([...nemesisKinds.map(({ name }) => name), ...others].includes(kind.name)) {
-    throw new UsageError('bad-nemesis', `${module}: there is another nemesis ${kind.name}`, {
-      remedy: 'Give it another name.',
-    });
-  }
-  const taken = Object.keys(definition.options ?? {}).find((option) => Object.hasOwn(scheduleOptions, option));
-  if (taken !== undefined) {
-    throw new UsageError('bad-nemesis', `${module}: every nemesis has the option ${taken} already`, {
-      remedy: 'Give your option another name.',
-    });
-  }
-  ownKinds.set(module, kind);
+/** A nemesis with its options, as plain data. */
+export interface NemesisSpec {
+  /** The name of a built-in nemesis, or the module of a user-defined one. */
+  readonly name: string;
+  readonly options: Readonly<Record<string, string>>;
 }
 
-/** Whether `name` is the path of a user module rather than the name of a built-in nemesis. */
+export function nemesisSpec(name: string, options: Readonly<Record<string, string | number>> = {}): NemesisSpec {
+  return { name, options: Object.fromEntries(Object.entries(options).map(([key, value]) => [key, String(value)])) };
+}
+
+/** Parses a string such as `partition:shape=halves:every=10`. Throws a UsageError for bad syntax. `createNemesis` checks the names and values. */
+export function parseNemesis(text: string): NemesisSpec {
+  const [name = '', ...pairs] = text.split(':');
+  const options = new Map<string, string>();
+  for (const pair of pairs) {
+    const [, option = pair, value] = /^([^=]*)=(.*)$/s.exec(pair) ?? [];
+    if (value !== undefined && !options.has(option)) options.set(option, value);
+    else {
+      const problem = value === undefined ? `${JSON.stringify(pair)} has no value` : `${option} is given twice`;
+      const remedy = 'Write each option once, as in kill:target=leader:for=2.';
+      throw new UsageError('bad-nemesis', `nemesis ${text}: ${problem}`, { remedy });
+    }
+  }
+  return { name, options: Object.fromEntries(options) };
+}
+
+export function formatNemesis({ name, options }: NemesisSpec): string {
+  return [name, ...formatPairs(options)].join(':');
+}
+
+/** Formats nemeses as the value of `--nemesis`. */
+export function formatNemeses(specs: readonly NemesisSpec[]): string {
+  return specs.length === 0 ? 'none' : specs.map(formatNemesis).join(',');
+}
+
+/** Whether `name` refers to user code, such as `./fill-memory.ts`, rather than to something built in. */
 export function isModule(name: string): boolean {
-  return /[./\\]/.test(name);
+  return /[./\\<]/.test(name);
 }
 
-/**
- * Whether the nemesis is built in or its user module has been loaded. Replaying a stored run requires this, but checking the run's history does not.
- */
-export function isLoaded(name: string): boolean {
-  return !isModule(name) || ownKinds.has(name);
+/** Whether a cluster of this size is large enough for a built-in nemesis. A partition, for example, needs at least two nodes. */
+export function hasTargets({ name }: NemesisSpec, nodeCount: number): boolean {
+  return nodeCount > 1 || kindNamed(name).needsSeveralNodes !== true;
 }
 
-/** Whether a cluster of this size is large enough for the nemesis. A partition, for example, needs at least two nodes. */
-export function hasTargets(spec: string, nodeCount: number): boolean {
-  return nodeCount > 1 || parseSpec(spec).kind.needsSeveralNodes !== true;
-}
-
-/**
- * Creates a nemesis from a spec such as `partition:shape=halves:every=10:for=5`. Throws a UsageError if the spec is invalid or `timeLimitMs` is too
- * short to fit a fault.
- */
-export function createNemesis(spec: string, context: NemesisContext, timeLimitMs = Number.POSITIVE_INFINITY): Nemesis {
-  const { kind, options } = parseSpec(spec);
+/** Throws a UsageError if the spec is invalid or `timeLimitMs` is too short to fit a fault. */
+export function createNemesis(
+  spec: NemesisSpec,
+  context: NemesisContext,
+  timeLimitMs = Number.POSITIVE_INFINITY,
+): Nemesis {
+  const { kind, options } = resolveNemesis(spec, context.userNemeses);
   const { name } = kind;
   if (kind.needsSeveralNodes && context.nodes.length < 2) {
-    throw new UsageError('bad-nemesis', `nemesis ${name}: it cannot hurt a single node`, {
+    throw new UsageError('bad-nemesis', `nemesis ${name} needs more than one node`, {
       remedy: 'Use several nodes, preferably five: --nodes 5. Or use another fault: --nemesis kill.',
     });
   }
-  if (!options.has('every') && !options.has('for') && !options.has('at'))
-    options.set('every', defaultEvery(timeLimitMs));
+  if (!hasSchedule(spec)) options.set('every', defaultEvery(timeLimitMs));
   const chooseTarget = kind.create(options, context);
   const given = scheduleOf(options);
   const schedule = kind.fromStart?.(options, context.nodes) ? { atMs: 0, forMs: given.forMs } : given;
-  requireTime(spec, schedule, timeLimitMs);
+  requireTime(formatNemesis(spec), schedule, timeLimitMs);
   const choose = async (cluster: Cluster, first?: string, round?: number): Promise<ChosenFault> => {
     const target = await chooseTarget(cluster, first, round);
     return { target, fault: kind.aim(target, cluster) };
@@ -97,73 +102,49 @@ export function createNemesis(spec: string, context: NemesisContext, timeLimitMs
   return { name, schedule, choose };
 }
 
-/**
- * Returns the target of a fault that is active from the start of the run, or null if the nemesis has no such fault. Throws a UsageError if the spec
- * is invalid.
- */
-export function targetFromStart(spec: string, nodes: readonly string[]): FaultTarget | null {
-  const { kind, options } = parseSpec(spec);
+/** Whether a spec says when its faults occur, or for how long. */
+export function hasSchedule({ options }: NemesisSpec): boolean {
+  return ['every', 'for', 'at'].some((name) => name in options);
+}
+
+/** Returns the target of a fault that is active from the start of the run, or null if the nemesis has no such fault. */
+export function targetFromStart(spec: NemesisSpec, nodes: readonly string[], user?: UserNemeses): FaultTarget | null {
+  const { kind, options } = resolveNemesis(spec, user);
   return kind.fromStart?.(options, nodes) ?? null;
 }
 
-/** Whether the cluster supports this nemesis. Throws a UsageError if the spec is invalid. */
-export function isInjectable(spec: string, cluster: Cluster): boolean {
-  const { kind, options } = parseSpec(spec);
+/** Whether the cluster supports this nemesis. */
+export function isInjectable(spec: NemesisSpec, cluster: Cluster, user?: UserNemeses): boolean {
+  const { kind, options } = resolveNemesis(spec, user);
   return kind.isInjectable?.(cluster, options) ?? true;
 }
 
-/** Whether this nemesis needs the `disks` or `power` port. */
-export function hurtsDisks(spec: string): boolean {
-  return kindNamed(spec.split(':')[0] ?? '').hurtsDisks === true;
-}
-
-/** Whether this nemesis needs the `clocks` port. */
-export function hurtsClocks(spec: string): boolean {
-  return kindNamed(spec.split(':')[0] ?? '') === clock;
-}
-
 /** The number of faults that these nemeses are to inject together, or null unless each has the option `times`. */
-export function faultsAsked(specs: readonly string[]): number | null {
-  const sum = specs.reduce((count, spec) => count + Number(/:times=(\d+)/.exec(spec)?.[1]), 0);
+export function faultsAsked(specs: readonly NemesisSpec[]): number | null {
+  const sum = specs.reduce((count, { options }) => count + Number(options['times']), 0);
   return sum > 0 ? sum : null;
 }
 
-function parseSpec(spec: string): { readonly kind: NemesisKind; readonly options: Map<string, string> } {
-  const [name = '', ...pairs] = spec.split(':');
-  const kind = kindNamed(name);
-  const known = { ...scheduleOptions, ...kind.options };
-  const options = new Map<string, string>();
-  for (const pair of pairs) {
-    const [option, value] = splitOnce(pair, '=');
-    if (!Object.hasOwn(known, option) || value === undefined) {
-      const all = Object.keys(known).map((key) => `${key}=...`);
-      throw new UsageError('bad-nemesis', `nemesis ${kind.name}: ${JSON.stringify(pair)} is not one of its options`, {
-        remedy: `${didYouMean(option, Object.keys(known))}It takes ${all.join(', ')}, separated by colons.`,
-      });
-    }
-    if (options.has(option)) {
-      throw new UsageError('bad-nemesis', `nemesis ${spec}: ${option} is given twice`, { remedy: 'Give it once.' });
-    }
-    options.set(option, value);
-  }
-  return { kind, options };
+/** Throws a UsageError for an unknown nemesis or option. */
+function resolveNemesis({ name, options }: NemesisSpec, user: UserNemeses | undefined) {
+  const kind = kindNamed(name, user);
+  const known = Object.keys({ ...scheduleOptions, ...kind.options });
+  const unknown = Object.keys(options).find((option) => !known.includes(option));
+  if (unknown === undefined) return { kind, options: new Map(Object.entries(options)) };
+  throw new UsageError('bad-nemesis', `nemesis ${kind.name} has no option ${JSON.stringify(unknown)}`, {
+    remedy: `${didYouMean(unknown, known)}It takes ${known.join(', ')}.`,
+  });
 }
 
-/** Looks up a nemesis kind by name. Throws a UsageError if the name is unknown. */
-export function kindNamed(name: string): NemesisKind {
-  const own = [...ownKinds.values()].find((candidate) => candidate.name === name);
-  const kind = nemesisKinds.find((candidate) => candidate.name === name) ?? own ?? ownKinds.get(name);
+/** Looks up a nemesis by its name or module. Throws a UsageError if there is none. */
+export function kindNamed(name: string, user?: UserNemeses): NemesisKind {
+  const kind = user?.get(name) ?? [...nemesisKinds, ...(user?.values() ?? [])].find((each) => each.name === name);
   if (kind !== undefined) return kind;
   if (isModule(name)) {
     throw new UsageError('unknown-nemesis', `the module ${name} has not been loaded`, {
       remedy: `Name it, if you trust it: --nemesis ${name}.`,
     });
   }
-  const known = nemesisKinds.map((candidate) => candidate.name);
+  const known = nemesisKinds.map((each) => each.name);
   throw noSuchName('unknown-nemesis', 'nemesis', name, known, '`raft-chaos list nemeses` explains them.');
-}
-
-function splitOnce(text: string, separator: string): [string, string | undefined] {
-  const at = text.indexOf(separator);
-  return at < 0 ? [text, undefined] : [text.slice(0, at), text.slice(at + 1)];
 }

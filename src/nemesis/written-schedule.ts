@@ -1,4 +1,6 @@
 import { UsageError } from '../base/errors.ts';
+import { isRecord } from '../base/value-checks.ts';
+import type { NemesisSpec } from './spec.ts';
 
 /**
  * One fault in a handwritten schedule: the nemesis, its start time, its duration and its options. Times are either numbers of seconds or strings such
@@ -13,30 +15,33 @@ export interface ScheduledFault {
   readonly [option: string]: number | string | readonly string[];
 }
 
-/** Defines a schedule of faults for `raft-chaos run --nemesis FILE`. Targets such as `leader` are resolved when a fault begins. */
+/** Defines a schedule of faults for `runChaos` or `raft-chaos run --nemesis FILE`. Targets such as `leader` are resolved when a fault begins. */
 export function defineSchedule(faults: readonly ScheduledFault[]): readonly ScheduledFault[] {
   return faults;
 }
 
-/** Converts a schedule to command-line nemesis specs, such as `kill:nodes=n2:at=12:for=2`. Throws a UsageError if the schedule is malformed. */
-export function nemesesOf(schedule: readonly unknown[], file: string): readonly string[] {
-  const bad = (place: number, what: string) =>
-    new UsageError('bad-schedule', `${file}: fault ${place + 1} ${what}`, {
+/** Converts the schedule in a file. Throws a UsageError if it is malformed. */
+export function specsOfSchedule(schedule: readonly unknown[], file: string): readonly NemesisSpec[] {
+  return schedule.map((fault, index) => specOfFault(fault, `${file}: fault ${index + 1}`, ['at', 'for']));
+}
+
+/** Converts a fault such as `{ nemesis: 'kill', nodes: ['n2'] }`. Throws a UsageError that begins with `label` if it is malformed. */
+export function specOfFault(fault: unknown, label: string, required: readonly string[] = []): NemesisSpec {
+  const bad = (problem: string) =>
+    new UsageError('bad-schedule', `${label} ${problem}`, {
       remedy: 'Write each as { "nemesis": "kill", "target": "leader", "at": 5, "for": 2 }, with times in seconds.',
     });
-  return schedule.map((fault, place) => {
-    if (typeof fault !== 'object' || fault === null) throw bad(place, 'is no object');
-    const { nemesis, ...options } = fault as Partial<ScheduledFault>;
-    if (typeof nemesis !== 'string') throw bad(place, 'has no "nemesis"');
-    const missing = ['at', 'for'].find((name) => options[name] === undefined);
-    if (missing !== undefined) throw bad(place, `has no "${missing}"`);
-    const parts = Object.entries(options).map(([name, value]) => {
-      const text = Array.isArray(value) ? value.join('+') : String(value);
-      if (/[:,=]/.test(text) || (typeof value === 'object') !== Array.isArray(value)) {
-        throw bad(place, `has the unreadable "${name}": ${JSON.stringify(value)}`);
-      }
-      return `${name}=${text}`;
-    });
-    return [nemesis, ...parts].join(':');
+  if (!isRecord(fault)) throw bad('is not an object');
+  const { nemesis: name, ...options } = fault;
+  if (typeof name !== 'string') throw bad('has no "nemesis"');
+  const missing = required.find((option) => options[option] === undefined);
+  if (missing !== undefined) throw bad(`has no "${missing}"`);
+  const entries = Object.entries(options).map(([option, value]) => {
+    const text = Array.isArray(value) ? value.join('+') : String(value);
+    if (/[:,=]/.test(text) || (typeof value === 'object') !== Array.isArray(value)) {
+      throw bad(`has an invalid "${option}": ${JSON.stringify(value)}`);
+    }
+    return [option, text];
   });
+  return { name, options: Object.fromEntries(entries) };
 }

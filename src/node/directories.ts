@@ -5,11 +5,11 @@ import { identityIn } from '../raft/storage/identity.ts';
 import type { BackupObserver, DirectoryObserver, StoredFiles } from '../system/observer.ts';
 import type { TestedNode } from '../system/tested-node.ts';
 import type { StatusResponse } from './program/client-api.ts';
-import { type ApplicationKind, peerPort } from './program/settings.ts';
+import { peerPort } from './program/settings.ts';
 import { simulatedDirectory } from './simulated-log.ts';
 
 /** Returns an observer that checks how this project's Raft nodes handle copies and backups of their data directories. */
-export function raftDirectories(application: ApplicationKind): DirectoryObserver {
+export function raftDirectories(): DirectoryObserver {
   return {
     isKnown: (node, disks) => {
       const own = identityOn(disks.get(node));
@@ -26,7 +26,7 @@ export function raftDirectories(application: ApplicationKind): DirectoryObserver
     refusal: /is refused by .*(?:a copy or an old backup|another directory).*/,
     // Do not test backups with the `deliveries` application. It keeps its messages in its own database instead of a state machine, and backups do not
     // include that database.
-    ...(application === 'deliveries' ? {} : { backups }),
+    backups: ({ application }) => (application === 'deliveries' ? undefined : backups),
   };
 }
 

@@ -1,38 +1,32 @@
 import type { Random } from '../base/random.ts';
 import type { NodeLimits } from '../raft/member.ts';
-import type { GivenNodeOptions } from './options.ts';
-import type { ApplicationKind } from './program/settings.ts';
+import type { SwarmLoad, SystemOptions } from '../system/tuning.ts';
+import { raftSettings } from './options.ts';
+import { type ApplicationKind, limitsToText } from './program/settings.ts';
 
-/** A run's load and faults, which constrain the random choice of its other options. */
-interface DrawnRun {
-  readonly bug: string | null;
-  readonly nemeses: readonly string[];
-  /** Whether the clients of the workload open sessions. */
-  readonly opensSessions: boolean;
-  readonly messages: number;
-  /** The average number of in-flight (sent but unacknowledged) log entries. */
-  readonly underWay: number;
+type Nemeses = SwarmLoad['nemeses'];
+
+/** Chooses random timeouts. The election timeout follows from the heartbeat interval, which the user may have set. */
+export function drawTiming(random: Random, options: SystemOptions): SystemOptions {
+  const { heartbeatIntervalMs } = raftSettings(options).timing;
+  const heartbeatMs = 'heartbeat' in options ? heartbeatIntervalMs : random.fork('heartbeat').pick([20, 40, 75, 100]);
+  const minElectionMs = heartbeatMs * random.fork('election').integer(3, 6);
+  return { heartbeat: `${heartbeatMs}ms`, 'election-timeout': `${minElectionMs}ms..${2 * minElectionMs}ms` };
 }
 
-/** Chooses random node timeouts, keeping any that the user specified. */
-export function drawTiming(random: Random, given: GivenNodeOptions) {
-  const heartbeatIntervalMs = given.heartbeatIntervalMs ?? random.fork('heartbeat').pick([20, 40, 75, 100]);
-  const shortestElectionMs = heartbeatIntervalMs * random.fork('election').integer(3, 6);
-  const electionTimeoutMs = given.electionTimeoutMs ?? ([shortestElectionMs, 2 * shortestElectionMs] as const);
-  return { heartbeatIntervalMs, electionTimeoutMs };
-}
-
-export function drawNodeOptions(random: Random, run: DrawnRun): GivenNodeOptions {
-  const { nemeses, messages, bug } = run;
+export function drawNodeOptions(random: Random, run: SwarmLoad): SystemOptions {
+  const { nemeses, operations, bug } = run;
   // Runs with a planted bug use the `memory` application, because the others may not include the buggy code.
   const application = bug === null ? drawApplication(random.fork('application'), nemeses) : 'memory';
-  const paddingBytes = drawPaddingBytes(random.fork('padding'), messages, nemeses);
+  const paddingBytes = drawPaddingBytes(random.fork('padding'), operations, nemeses);
+  const snapshotEvery = drawSnapshotEvery(random.fork('snapshots'), operations, waitsForSnapshots(nemeses));
+  const limits = limitsToText(drawLimits(random.fork('limits'), run, application));
   return {
     ...drawLeases(random.fork('leases'), nemeses),
-    snapshotEvery: drawSnapshotEvery(random.fork('snapshots'), messages, waitsForSnapshots(nemeses)),
-    limits: drawLimits(random.fork('limits'), run, application),
-    application,
-    paddingBytes,
+    'snapshot-every': String(snapshotEvery ?? 'never'),
+    ...(limits !== '' && { limits }),
+    ...(application !== 'memory' && { application }),
+    ...(paddingBytes > 0 && { padding: String(paddingBytes) }),
   };
 }
 
@@ -41,14 +35,14 @@ export function drawNodeOptions(random: Random, run: DrawnRun): GivenNodeOptions
  * snapshot-triggered faults. Those faults test less in the other applications, which do not notice a faulty disk and take identical snapshots on all
  * nodes.
  */
-function drawApplication(random: Random, nemeses: readonly string[]): ApplicationKind {
-  const concerns = waitsForSnapshots(nemeses) || nemeses.some((nemesis) => nemesis.startsWith('disk'));
+function drawApplication(random: Random, nemeses: Nemeses): ApplicationKind {
+  const concerns = waitsForSnapshots(nemeses) || nemeses.some(({ name }) => name === 'disk');
   return concerns && random.integer(1, 2) === 1 ? 'disk' : random.pick(drawnApplications);
 }
 
 /** Whether any fault is triggered by a node taking or receiving a snapshot. */
-function waitsForSnapshots(nemeses: readonly string[]): boolean {
-  return nemeses.some((nemesis) => /:every=(snapshot|catch-up)/.test(nemesis));
+function waitsForSnapshots(nemeses: Nemeses): boolean {
+  return nemeses.some(({ options: { every } }) => every === 'snapshot' || every === 'catch-up');
 }
 
 const drawnApplications: readonly ApplicationKind[] = ['memory', 'memory', 'memory', 'disk', 'deliveries'];
@@ -57,9 +51,9 @@ const drawnApplications: readonly ApplicationKind[] = ['memory', 'memory', 'memo
  * Chooses a random limit for message padding, in bytes. Two thirds of runs use no padding. The rest use up to 3 KB, or up to 1 MB if there are few
  * enough messages to keep the run fast. Power cuts between disk calls always get padding, because only a write of several sectors can be torn.
  */
-function drawPaddingBytes(random: Random, messages: number, nemeses: readonly string[]): number {
+function drawPaddingBytes(random: Random, messages: number, nemeses: Nemeses): number {
   const longest = [3000, ...(messages <= 1000 ? [30_000] : []), ...(messages <= 100 ? [1_000_000] : [])];
-  const tearsWrites = nemeses.some((nemesis) => nemesis.includes(':call='));
+  const tearsWrites = nemeses.some(({ options }) => 'call' in options);
   return random.integer(1, 3) > 1 && !tearsWrites ? 0 : random.pick(longest);
 }
 
@@ -67,9 +61,9 @@ function drawPaddingBytes(random: Random, messages: number, nemeses: readonly st
  * Randomly decides whether leaders serve reads under a lease, without contacting other nodes. Leases require clocks that run at nearly the same rate,
  * so they are disabled if a nemesis changes the clocks.
  */
-function drawLeases(random: Random, nemeses: readonly string[]): GivenNodeOptions {
-  const isDrifting = nemeses.some((nemesis) => nemesis.startsWith('clock'));
-  return !isDrifting && random.integer(1, 2) === 1 ? { leaseClockDrift: 0.1 } : {};
+function drawLeases(random: Random, nemeses: Nemeses): SystemOptions {
+  const isDrifting = nemeses.some(({ name }) => name === 'clock');
+  return !isDrifting && random.integer(1, 2) === 1 ? { 'lease-clock-drift': '0.1' } : {};
 }
 
 /**
@@ -94,10 +88,10 @@ function drawSnapshotEvery(random: Random, messages: number, isNeeded: boolean):
  */
 function drawLimits(
   random: Random,
-  { nemeses, opensSessions, underWay }: DrawnRun,
+  { nemeses, workload, inFlight }: SwarmLoad,
   application: ApplicationKind,
 ): Partial<NodeLimits> {
-  if (random.integer(1, 2) === 1 && !waitsForSnapshots(nemeses) && !opensSessions) return {};
+  if (random.integer(1, 2) === 1 && !waitsForSnapshots(nemeses) && workload !== 'sessions') return {};
   const messages = [
     { maxEntriesPerMessage: 1, maxInflightMessages: 1 },
     { maxEntriesPerMessage: 1, maxInflightMessages: 16 },
@@ -105,7 +99,7 @@ function drawLimits(
     { maxEntriesPerMessage: 4, maxInflightMessages: 4, maxBytesPerMessage: 500 },
     { maxEntriesPerMessage: 40, maxInflightMessages: 1 },
     { maxEntriesPerMessage: 200, maxInflightMessages: 4 },
-  ].filter((limits) => limits.maxEntriesPerMessage * limits.maxInflightMessages > 3 * underWay);
+  ].filter((limits) => limits.maxEntriesPerMessage * limits.maxInflightMessages > 3 * inFlight);
   return {
     segmentBytes: random.pick([2000, 10_000, 50_000]),
     chunkBytes: random.pick([500, 5000]),

@@ -1,9 +1,8 @@
 import { nowMs } from '../base/ports/clock.ts';
 import type { SystemObserver } from '../system/observer.ts';
 import { raftDirectories } from './directories.ts';
+import { raftSettings } from './options.ts';
 import { parseTraceLine } from './parse-trace.ts';
-import { plantedBugs } from './program/bugs.ts';
-import type { ApplicationKind, NodeTiming } from './program/settings.ts';
 import { allRareStates } from './rare-states.ts';
 import { AvailabilityWatch } from './rules/availability-watch.ts';
 import { ProtocolWatch } from './rules/protocol-watch.ts';
@@ -15,10 +14,11 @@ import { RaftStory } from './story/raft-story.ts';
 import { TraceCollector } from './trace-summary.ts';
 
 /** Creates the observer for this project's Raft node. It checks Raft's invariants, detects rare states and explains traces. */
-export function raftObserver(timing: NodeTiming, application: ApplicationKind): SystemObserver {
+export function raftObserver(): SystemObserver {
   return {
     watch: (onBroken, onStep, cluster) => {
       const watch = new ProtocolWatch(onBroken);
+      const { timing } = raftSettings(cluster.options);
       const availability = new AvailabilityWatch(timing, cluster, (broken) => watch.check(broken));
       return {
         started: (node, clock, disk) => {
@@ -36,14 +36,13 @@ export function raftObserver(timing: NodeTiming, application: ApplicationKind): 
     },
     rareStates: allRareStates,
     damage: logDamage,
-    directories: raftDirectories(application),
-    bugs: plantedBugs,
+    directories: raftDirectories(),
     traces: {
       parse: parseTraceLine,
       check: (onBroken) => new TraceWatch(onBroken),
       summarize: (node) => new TraceCollector(node),
-      explain: (focus, nodes, isExact, tell) =>
-        new RaftStory(new ClusterView(nodes, isExact), timing.electionTimeoutMs[0], focus, tell),
+      explain: (focus, nodes, isExact, tell, options) =>
+        new RaftStory(new ClusterView(nodes, isExact), raftSettings(options).timing.electionTimeoutMs[0], focus, tell),
     },
   };
 }

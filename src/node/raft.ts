@@ -1,23 +1,18 @@
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { builtFolder, packageFolder } from '../base/real/package-folder.ts';
-import { defaultTiming } from '../raft/driver/timers.ts';
 import type { ClusterPlan, ImageSource, NodeStatus, SystemDefinition } from '../system/definition.ts';
 import type { TestedNode } from '../system/tested-node.ts';
 import { raftAdministration } from './administration.ts';
 import { raftClients } from './clients.ts';
 import { raftObserver } from './observer.ts';
+import { raftOptions, raftSettings } from './options.ts';
 import type { StatusResponse as ApiStatus } from './program/client-api.ts';
 import { startNode } from './program/node.ts';
 import type { NodeObserver } from './program/node-observer.ts';
 import { clientPort, type NodeSettings } from './program/settings.ts';
 import { simulatedDirectory } from './simulated-log.ts';
-
-/** The built-in Raft node's settings that can be chosen per run. */
-export type RaftSettings = Pick<
-  NodeSettings,
-  'bug' | 'timing' | 'application' | 'paddingBytes' | 'compaction' | 'limits' | 'thread'
->;
+import { raftTuning } from './tuning.ts';
 
 /**
  * The directory of `pure-rand`, the built-in node's only dependency. It is located via its `package.json` because the package root cannot be
@@ -28,13 +23,10 @@ const pureRand = dirname(createRequire(import.meta.url).resolve('pure-rand/packa
 /**
  * Defines the built-in Raft node as an ordinary system under test. Its image is built from `program`, the directory that holds the compiled package.
  */
-export function raftSystem(settings: Partial<RaftSettings> = {}, program = builtFolder): SystemDefinition {
-  const { bug = null, timing = defaultTiming, compaction = null, limits = {} } = settings;
-  const { application = 'memory', paddingBytes = 0, thread = false } = settings;
+export function raftSystem(program = builtFolder): SystemDefinition {
   const settingsOf = (node: string, cluster: ClusterPlan, dataDirectory: string): NodeSettings => {
     const { id: clusterId, seed, nodes: members } = cluster;
-    const chosen = { bug, timing, application, paddingBytes, compaction, limits, thread };
-    return { node, members, clusterId, dataDirectory, seed, ...chosen };
+    return { node, members, clusterId, dataDirectory, seed, ...raftSettings(cluster.options) };
   };
   const image: ImageSource = {
     dockerfile: join(packageFolder, 'node-image', 'Dockerfile'),
@@ -48,6 +40,7 @@ export function raftSystem(settings: Partial<RaftSettings> = {}, program = built
   };
   return {
     name: 'raft',
+    options: raftOptions,
     image,
     environment: ({ name }, cluster) => ({ RAFT_CHAOS_SETTINGS: JSON.stringify(settingsOf(name, cluster, '/data')) }),
     simulate: async (machine) => {
@@ -55,7 +48,8 @@ export function raftSystem(settings: Partial<RaftSettings> = {}, program = built
       const settings = settingsOf(machine.node, machine.cluster, simulatedDirectory);
       machine.onTerminate(await startNode(settings, { ...machine, watch }));
     },
-    observer: raftObserver(timing, application),
+    observer: raftObserver(),
+    tuning: raftTuning,
     port: clientPort,
     ready: { node: (node) => node.get('/status') },
     status: raftStatus,
@@ -65,7 +59,6 @@ export function raftSystem(settings: Partial<RaftSettings> = {}, program = built
   };
 }
 
-/** The built-in Raft node with default settings. */
 export const raft = raftSystem();
 
 async function raftStatus(node: TestedNode): Promise<NodeStatus> {

@@ -1,4 +1,5 @@
 import type { Anomaly, CheckerResult } from '../checker/verdict.ts';
+import { formatNemesis } from '../nemesis/spec.ts';
 import { formatTally } from './format.ts';
 import type { RunData } from './input.ts';
 import { type JunitCase, junitDocument } from './junit-document.ts';
@@ -31,11 +32,11 @@ export function renderJunit({ test, results, operations }: RunData): string {
       command: test.command,
       run: test.runId,
       seed: String(seed),
-      system,
-      workload,
+      system: system.name,
+      workload: workload.name,
       backend,
       nodes: nodes.join(' '),
-      nemeses: nemeses.join(' '),
+      nemeses: nemeses.map(formatNemesis).join(' '),
       ...(bug === null ? {} : { bug }),
     },
     cases: [ofRun, ...ofCheckers],

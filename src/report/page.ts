@@ -2,9 +2,10 @@ import { formatBytes, formatCount, formatDuration, plural, shortened } from '../
 import { entryOf } from '../base/multimap.ts';
 import { quantile } from '../base/quantile.ts';
 import { isRecord } from '../base/value-checks.ts';
-import { machinesOf } from '../controller/options.ts';
-import { traceObserverOf } from '../controller/own-system.ts';
 import { runFiles } from '../controller/run-folder.ts';
+import { optionsOfSpec } from '../controller/spec/command.ts';
+import { traceObserverOf } from '../controller/spec/definitions.ts';
+import { machinesOf } from '../controller/spec/run-spec.ts';
 import { withoutBigints } from '../history/formats/json.ts';
 import { diagramStyle } from '../model/sequence-diagram.ts';
 import { renderDocument } from './document.ts';
@@ -34,7 +35,7 @@ export function renderReport(input: ReportInput): string {
   const timeline = buildTimeline(input);
   const scatter = latencyScatter(pairs, timeline, citedOperations(input));
   const { options, runId } = input.test;
-  const title = `${verdictWord(input.results.valid)} · ${options.workload} on ${options.system} · ${runId}`;
+  const title = `${verdictWord(input.results.valid)} · ${options.workload.name} on ${options.system.name} · ${runId}`;
   const story =
     input.story && storySection(input.story, machinesOf(options), anomalyId(0), input.test.noReturn ?? null);
   const anomalies = anomaliesSection(input, timeline, story);
@@ -186,15 +187,10 @@ ${input.files !== null && html`<h3>Files</h3>${fileList(input.files)}`}</section
 }
 
 function readableOptions({ test }: ReportInput): Readonly<Record<string, unknown>> {
-  const { timeLimitMs, opTimeoutMs, recoveryTimeoutMs, rate, bug, nemeses, script, ...rest } = test.options;
+  const { system, script } = test.options;
   return {
-    ...rest,
-    nemeses: nemeses.length === 0 ? 'none' : nemeses,
-    rate: `${formatCount(rate)} a second`,
-    timeLimit: formatDuration(timeLimitMs * 1e6),
-    opTimeout: formatDuration(opTimeoutMs * 1e6),
-    recoveryTimeout: formatDuration(recoveryTimeoutMs * 1e6),
-    bug: bug ?? 'none',
+    ...optionsOfSpec(test.options),
+    ...(Object.keys(system.options).length > 0 && { option: system.options }),
     ...(script == null
       ? {}
       : { script: `${plural(script.faults.length, 'fault')}, ${plural(script.operations.length, 'operation')}` }),

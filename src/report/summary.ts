@@ -26,7 +26,7 @@ export function renderSummary(run: RunData): string {
     ...(bug === null ? [] : [`planted bug ${bug}`]),
   ];
   const parts = [
-    verdictHeading(results.valid, `${workload} on ${system}`),
+    verdictHeading(results.valid, `${workload.name} on ${system.name}`),
     escapeMarkdown(results.summary),
     escapeMarkdown(facts.join(' · ')),
     ...anomalies(run),

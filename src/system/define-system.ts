@@ -9,6 +9,7 @@ import type {
   SystemOption,
 } from './definition.ts';
 import type { SystemObserver } from './observer.ts';
+import type { SystemTuning } from './tuning.ts';
 
 /** Validates and returns the definition of a system under test. Throws a UsageError that lists every problem in the definition. */
 export function defineSystem<const Options extends string = never>(
@@ -87,6 +88,7 @@ const fields: Readonly<Record<keyof SystemDefinition, Shape>> = {
   simulate: aFunction,
   simulateClients: ['nothing, because the harness sets it', () => false],
   observer: ['an observer', isRecord],
+  tuning: anObject,
   promises: aFunction,
   survives: texts,
   failoverMs: duration,
@@ -124,8 +126,20 @@ const observerFields: Readonly<Record<keyof SystemObserver, Shape>> = {
   rareStates: texts,
   damage: anObject,
   directories: anObject,
-  bugs: ['a list', Array.isArray],
   traces: anObject,
+};
+
+const tuningFields: Readonly<Record<keyof SystemTuning, Shape>> = {
+  defaults: anObject,
+  dockerFaults: aFunction,
+  unsafeFaults: aFunction,
+  timing: aFunction,
+  validate: aFunction,
+  skipSetupChecks: ['true', (value) => value === true],
+  bugs: ['a list', Array.isArray],
+  swarm: anObject,
+  simplify: aFunction,
+  nightlyTests: aFunction,
 };
 
 const optionFields: Readonly<Record<keyof SystemOption, Shape>> = {
@@ -169,6 +183,7 @@ function wrongInDefinition(definition: unknown): readonly string[] {
     ...wrongFields(recordOf(administration), administrationFields, 'administration.'),
     ...wrongInImage(upgradeTo, 'administration.upgradeTo'),
     ...wrongFields(recordOf(observer), observerFields, 'observer.'),
+    ...wrongFields(recordOf(definition['tuning']), tuningFields, 'tuning.'),
     ...Object.entries(recordOf(options)).flatMap(([name, option]) =>
       wrongFields(recordOf(option), optionFields, `options.${name}.`),
     ),

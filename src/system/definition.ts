@@ -9,6 +9,7 @@ import type { Random } from '../base/random.ts';
 import { isTexts } from '../base/value-checks.ts';
 import type { SystemObserver } from './observer.ts';
 import type { TestedNode } from './tested-node.ts';
+import type { SystemTuning } from './tuning.ts';
 import type { TypedClients } from './typed-clients.ts';
 
 /**
@@ -90,6 +91,7 @@ export interface SystemDefinition<Options extends string = string> {
    */
   readonly simulateClients?: (machine: SimulatedMachine, clock: Clock) => Promise<SimulatedClients>;
   readonly observer?: SystemObserver;
+  readonly tuning?: SystemTuning;
 
   /** The promised consistency model for each workload, such as `{ append: 'snapshot-isolation' }`. Defaults to the strongest, but for `bank` to `eventual`. */
   readonly promises?: (options: Readonly<Record<Options, string>>) => Readonly<Record<string, string>>;

@@ -5,6 +5,7 @@ import type { Pair } from '../history/operation.ts';
 import type { NodeTrace } from './node-trace.ts';
 import type { Focus, StoryStep } from './story.ts';
 import type { TestedNode } from './tested-node.ts';
+import type { SystemOptions } from './tuning.ts';
 
 /**
  * Inspects node internals that clients cannot see. A system may provide an observer, and every part of it is optional. An observer only exchanges
@@ -29,8 +30,6 @@ export interface SystemObserver {
   readonly damage?: DamageObserver;
   /** Judges how simulated nodes handle copies and backups of their data, for the `directory` nemesis. */
   readonly directories?: DirectoryObserver;
-  /** The bugs that `--bug` can plant in the nodes to demonstrate that a run detects them. */
-  readonly bugs?: readonly { readonly name: string; readonly summary: string }[];
   /** Reads the nodes' `trace.jsonl` files after a run. */
   readonly traces?: TraceObserver;
 }
@@ -53,6 +52,7 @@ export interface TakenStep {
 
 /** Facts about a cluster that only the simulator knows. */
 export interface WatchedCluster {
+  readonly options: SystemOptions;
   /** The true time in milliseconds since the start of the run. */
   readonly nowMs: () => number;
   /** The longest time that a message and a disk call take without a fault. */
@@ -102,7 +102,7 @@ export interface DirectoryObserver {
    * The backup and restore operations to test. Absent if the node program keeps state that a backup does not include, because such a node cannot be
    * restored from one.
    */
-  readonly backups?: BackupObserver;
+  backups(options: SystemOptions): BackupObserver | undefined;
 }
 
 /** Takes backups of a running cluster and starts new clusters from them. */
@@ -145,7 +145,13 @@ export interface TraceObserver {
   /** Summarizes a node's trace for that node's lane in the report. */
   summarize?(node: string): TraceSummary;
   /** Explains an anomaly in terms of the nodes' actions. `isExact` is true if all times come from a single clock, as in a simulation. */
-  explain(focus: Focus, nodes: readonly string[], isExact: boolean, tell: (step: StoryStep) => void): TraceStory;
+  explain(
+    focus: Focus,
+    nodes: readonly string[],
+    isExact: boolean,
+    tell: (step: StoryStep) => void,
+    options: SystemOptions,
+  ): TraceStory;
 }
 
 /** A trace line. The harness needs only its time, in nanoseconds on the node's own clock. */

@@ -1,7 +1,6 @@
-import { UsageError } from '../base/errors.ts';
 import { type Clock, type Deadline, sleep } from '../base/ports/clock.ts';
 import type { Invocation } from '../system/tested-node.ts';
-import type { FinalRead, Perform, Workload, WorkloadRun } from './workload.ts';
+import type { FinalRead, Perform, WorkloadRun } from './workload.ts';
 
 const pauseMs = 100;
 
@@ -30,14 +29,6 @@ export async function readAll(reads: readonly FinalRead[], clock: Clock, perform
     left = failed;
   }
   return true;
-}
-
-/** Returns the run option for a convergence timeout. Throws a UsageError if the workload would ignore it. */
-export function convergenceOption({ name, converges }: Workload, convergenceTimeoutMs: number | undefined) {
-  if (convergenceTimeoutMs === undefined) return {};
-  if (converges === true) return { convergenceTimeoutMs };
-  const remedy = 'Leave it out, or choose the workload set, requests, counter, bank or queue.';
-  throw new UsageError('bad-option', `--convergence-timeout does not apply to the workload ${name}`, { remedy });
 }
 
 export function readAt(nodes: readonly string[], invocation: Invocation): readonly FinalRead[] {

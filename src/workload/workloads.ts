@@ -1,5 +1,4 @@
 import { didYouMean, noSuchName, UsageError } from '../base/errors.ts';
-import { shellWord } from '../base/shown-text.ts';
 import type { OpenClient, SystemDefinition } from '../system/definition.ts';
 import { bank } from './catalog/bank.ts';
 import { broadcast } from './catalog/broadcast.ts';
@@ -34,44 +33,11 @@ export const workloads: readonly Workload[] = [
   sessionGuarantees,
 ];
 
-const added = new Map<string, Workload>();
-
-/** Registers a user-defined workload. Throws a UsageError if a built-in workload has the same name. */
-export function addWorkload(workload: Workload): void {
-  const { name } = workload;
-  if (workloads.some((known) => known.name === name)) {
-    throw new UsageError('bad-workload', `there is a workload ${name} already`, { remedy: 'Give yours another name.' });
-  }
-  added.set(name, workload);
-}
-
-let lastUser: Promise<unknown> = Promise.resolve();
-
-/** Gives `work` the user-defined workloads of this process to itself, because they are looked up by name. Concurrent callers take turns. */
-export function withOwnWorkloads<Result>(work: () => Promise<Result>): Promise<Result> {
-  const result = lastUser.then(work).finally(() => added.clear());
-  lastUser = result.catch(() => undefined);
-  return result;
-}
-
 /** Looks up a workload by name. Throws a UsageError if there is no such workload. */
 export function workloadNamed(name: string): Workload {
-  const workload = added.get(name) ?? workloads.find((candidate) => candidate.name === name);
+  const workload = workloads.find((candidate) => candidate.name === name);
   if (workload !== undefined) return workload;
   throw noSuchName('unknown-workload', 'workload', name, namesOf(workloads));
-}
-
-/**
- * Looks up a stored run's workload. A workload module is never loaded just because the run names it, since the run folder may come from an untrusted
- * source. Throws a UsageError if the run needs a module that the user has not specified.
- */
-export function workloadOf(run: { readonly workload: string; readonly workloadModule: string | null }): Workload {
-  // Runs recorded by earlier versions have no `workloadModule`.
-  const { workload, workloadModule = null } = run;
-  if (workloadModule === null || added.has(workload)) return workloadNamed(workload);
-  throw new UsageError('bad-option', `the run had a user-defined workload, ${workload}`, {
-    remedy: `Name its module, if you trust it. The run had --workload ${shellWord(workloadModule)}.`,
-  });
 }
 
 /** The largest value of a workload's option. */
@@ -94,7 +60,7 @@ export function requireWorkloadOptions({ name, options: known = {} }: Workload, 
 }
 
 export function workloadsOf(system: SystemDefinition): readonly Workload[] {
-  return [...workloads, ...added.values()].filter((workload) => openerOf(workload, system) !== undefined);
+  return workloads.filter((workload) => openerOf(workload, system) !== undefined);
 }
 
 /** Returns a system's default workload. Throws a UsageError if the system has no client for any workload. */

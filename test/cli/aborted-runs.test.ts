@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
-import { runChaos } from '../../src/run-chaos.ts';
+import { runChaos } from '../../src/api/index.ts';
 import { isLong } from '../support/long.ts';
 import { needsSimulatedRedis } from '../support/needs.ts';
 import { moduleOf, serverOf, withService } from '../support/tiny-service.ts';

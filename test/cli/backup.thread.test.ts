@@ -9,15 +9,15 @@ it('a running node is backed up, and a new cluster begins with that, by two comm
   const [raft] = (await started([config])) as [Raft];
   for (const text of ['one', 'two']) await raft.broadcast(bytes(text));
   const backup = join(newDirectory(), 'backup');
-  const copied = await run(['backup', config.path, backup]);
+  const copied = await run(['raft', 'backup', config.path, backup]);
   expect(copied).toMatchObject({ status: 0, stderr: '' });
   expect(copied.stdout).toMatch(/has the log up to entry 3 of term 1, of a cluster with n1\n$/);
-  const again = await runHere(['backup', config.path, backup]);
+  const again = await runHere(['raft', 'backup', config.path, backup]);
   expect(again).toMatchObject({ status: 255, stderr: expect.stringMatching(/is not empty/) });
 
   const [copy] = (await configs(1, () => ({ clusterId: 'staging' }))) as [RaftConfig & { peers: { n1: string } }];
   const first = ['--self', 'n1', '--address', copy.peers.n1, '--cluster-id', 'staging', '--json'];
-  const recovered = await runHere(['recover', backup, copy.path, ...first]);
+  const recovered = await runHere(['raft', 'recover', backup, copy.path, ...first]);
   expect(JSON.parse(recovered.stdout)).toEqual({ lastTerm: 1, lastIndex: 3, members: ['n1'] });
   const [restored] = (await started([copy])) as [Raft];
   expect(await restored.broadcast(bytes('three'))).toBe(3);

@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import type { TestRecord } from '../../src/controller/run-folder.ts';
+import { specOf } from '../support/spec.ts';
 import { runHere, withDirectory } from './command-line.ts';
 
 const etcd = join(import.meta.dirname, '../../systems/etcd.ts');
@@ -11,9 +12,9 @@ describe('bad usage: status 254, what is wrong and what there is', () => {
   it.each([
     [['run', '--nemesis', 'earthquake'], 'no nemesis "earthquake"', 'partition'],
     [['run', '--nemesis', 'partition:shape=cube'], 'no shape "cube"', 'halves'],
-    [['run', '--nemesis', 'partition:colour=red'], '"colour=red" is not one of its options', 'shape='],
+    [['run', '--nemesis', 'partition:colour=red'], 'no option "colour"', 'shape'],
     [['run', '--nemesis', 'partition:every=5:for=5'], 'less than every=5', 'for=5:every=10'],
-    [['run', '--nemesis', 'partition', '--nodes', '1'], 'a single node', '--nodes 5'],
+    [['run', '--nemesis', 'partition', '--nodes', '1'], 'more than one node', '--nodes 5'],
     [['run', '--workload', 'juggling'], 'no workload "juggling"', 'broadcast'],
     [['run', '--system', 'etcd'], '--system "etcd"', './etcd.ts'],
     [['run', '--system', './no-such.ts'], 'there is no such file', 'Correct the path'],
@@ -24,27 +25,28 @@ describe('bad usage: status 254, what is wrong and what there is', () => {
     [
       ['run', '--system', etcd, '--nemesis', 'membership'],
       'has no administration.changeMembers, which --nemesis membership calls',
-      'leave out the nemesis',
+      'omit the nemesis',
     ],
-    [
-      ['run', '--system', etcd, '--bug', 'lost-ack', '--heartbeat', '50ms'],
-      '--heartbeat, --bug: only for our own node',
-      'Leave out',
-    ],
+    [['run', '--system', etcd, '--bug', 'lost-ack'], 'has no planted bugs', 'Omit --bug'],
+    [['run', '--system', etcd, '--option', 'heartbeat=50ms'], '"heartbeat"', 'reads'],
     [['run', '--bug', 'butterfly'], '--bug "butterfly"', 'lost-ack'],
     [['run', '--nodes', '0'], '--nodes "0"', 'from 1 to'],
-    [['run', '--nodes', '2.5'], '--nodes "2.5"', 'whole number'],
+    [['run', '--nodes', '2.5'], '--nodes "2.5"', 'an integer'],
     [['run', '--time-limit', 'soon'], '"soon" is not a duration', '500ms'],
     [['run', '--time-limit', '0'], '--time-limit "0"', 'longer than 0'],
     [['run', '--rate', '-3'], '--rate "-3"', 'a number from'],
-    [['run', '--concurrency', 'many'], '--concurrency', 'whole number'],
-    [['run', '--seed', '4294967296'], '--seed', 'whole number'],
+    [['run', '--concurrency', 'many'], '--concurrency', 'an integer'],
+    [['run', '--seed', '4294967296'], '--seed', 'an integer'],
     [['run', '--backend', 'cloud'], '--backend "cloud"', 'docker'],
-    [['run', '--heartbeat', '400ms'], 'followers would lose every leader', '--election-timeout 300ms..600ms'],
-    [['run', '--election-timeout', '2s..1s'], 'not a range of durations', '50us..2ms'],
-    [['run', '--backend', 'docker', '--link-latency', '1ms'], 'those of a simulation', '--backend sim'],
-    [['run', '--backend', 'sim', '--thread'], '--thread requires --backend docker', 'Leave out --thread'],
-    [['run', '--thread', 'yes'], '--thread "yes"', 'true'],
+    [['run', '--option', 'heartbeat=400ms'], 'followers would lose every leader', 'election-timeout=300ms..600ms'],
+    [['run', '--option', 'election-timeout=2s..1s'], 'not a range of durations', '50us..2ms'],
+    [['run', '--backend', 'docker', '--latency', 'link=1ms'], '--latency requires', '--backend sim'],
+    [
+      ['run', '--backend', 'sim', '--option', 'thread=true'],
+      'thread=true requires --backend docker',
+      'Omit the option',
+    ],
+    [['run', '--option', 'thread=yes'], '--option thread with the value "yes"', 'true'],
     [['run', '--nemesis', 'network:percent=200'], 'percent=200 is not a number from 1 to 100', 'list nemeses'],
     [['run', '--nemesis', 'disk:fault=moths'], 'no fault "moths"', 'flip'],
     [['run', '--nemesis', 'partition:shape=ring', '--nodes', '3'], 'takes 4 nodes', '--nodes 5'],
@@ -101,7 +103,7 @@ it.each([
 it('says what a damaged test.json lacks', async () => {
   await withDirectory(async (directory) => {
     for (const [text, problem] of [
-      ['{"options":{}}', 'lacks name, command'],
+      ['{"options":{}}', 'has no valid name, command'],
       ['{broken', 'is not JSON'],
     ] as const) {
       writeFileSync(join(directory, 'test.json'), text);
@@ -193,33 +195,18 @@ const record: TestRecord = {
   runId: 'test',
   startedAt: '2026-01-01T00:00:00.000Z',
   command: 'raft-chaos run',
-  options: {
-    backend: 'docker',
-    system: 'raft',
-    foreign: null,
-    nodes: ['n1'],
-    workload: 'broadcast',
-    workloadModule: null,
-    nemeses: [],
-    timeLimitMs: 1000,
-    rate: 10,
-    concurrency: 1,
-    readers: 0,
-    opTimeoutMs: 1000,
-    recoveryTimeoutMs: 1000,
-    seed: 1,
-    bug: null,
-    timing: { electionTimeoutMs: [300, 600], heartbeatIntervalMs: 75 },
-    application: 'memory',
-    paddingBytes: 0,
-    compaction: null,
-    limits: {},
-    engines: [],
-    clientAddresses: 'auto',
-    world: null,
-    watched: false,
-    script: null,
-  },
+  options: specOf(
+    {
+      backend: 'docker',
+      nodeCount: 1,
+      nemeses: [],
+      timeLimitMs: 1000,
+      rate: 10,
+      concurrency: { count: 1 },
+      readers: { count: 0 },
+    },
+    1,
+  ),
   versions: {},
   cluster: {},
   traceOffsetsNs: {},
@@ -262,11 +249,11 @@ it('judges and reports a folder whose controller died, and does not touch a verd
     });
     for (const path of Object.values(written)) expect(existsSync(path)).toBe(true);
     for (const [text, lacking] of [
-      ['{"valid":true}', 'lacks summary, checkers, anomalies, faults'],
-      ['null', 'lacks valid, summary, checkers, anomalies, faults'],
+      ['{"valid":true}', 'has no valid summary, checkers, anomalies, faults'],
+      ['null', 'has no valid object'],
       [
         '{"valid":1,"summary":"","checkers":[],"anomalies":{},"faults":null}',
-        'lacks valid, checkers, anomalies, faults',
+        'has no valid valid, checkers, anomalies, faults',
       ],
     ] as const) {
       writeFileSync(join(folder, 'results.json'), text);

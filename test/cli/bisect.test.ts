@@ -46,7 +46,7 @@ it.runIf(isLong)('finds the commit that planted a bug, and passes over one that 
     expect(made.status, made.stderr).toBe(1);
     const { folder } = JSON.parse(made.stdout) as { folder: string };
     const first = git('rev-list', '--max-parents=0', 'HEAD');
-    const found = await run(['bisect', folder, '--good', first, '--times', '1'], {}, directory);
+    const found = await run(['nightly', 'bisect', folder, '--good', first, '--times', '1'], {}, directory);
     expect(found.stdout, found.stderr).toBe(
       `first bad commit: ${git('rev-parse', `HEAD~${count - planted}`)} commit ${planted}\n`,
     );

@@ -304,7 +304,7 @@ describe('bad usage', () => {
     [['--model', 'juggling'], 'there is no model "juggling"', 'cas-register'],
     [['--model', 'cas-regsiter'], 'there is no model "cas-regsiter"', 'Did you mean cas-register?'],
     [['--checker', 'juggling'], 'there is no checker "juggling"', 'linearizability'],
-    [['--model', 'long-fork', '--group-size', '1'], '--group-size "1"', 'whole number'],
+    [['--model', 'long-fork', '--group-size', '1'], '--group-size "1"', 'an integer'],
     [['--model', 'bank'], 'line 1: operation 0 (write): bank cannot judge this operation', 'register, cas-register'],
     [
       ['--consistency-models', 'perfect', '--model', 'list-append'],
@@ -323,8 +323,8 @@ describe('bad usage', () => {
     [['--model', 'sessions', '--nil-read', 'absent'], 'sessions does not know --nil-read', 'linearizability'],
     [['--memory', 'lots'], '--memory "lots"', '512M'],
     [['--time', 'soon'], '"soon" is not a duration', '500ms'],
-    [['--format', 'xml'], "'xml' is invalid", 'porcupine'],
-    [['--nil-read', 'maybe'], "'maybe' is invalid", 'absent'],
+    [['--format', 'xml'], '--format "xml"', 'porcupine'],
+    [['--nil-read', 'maybe'], '--nil-read "maybe"', 'absent'],
     [['--format', 'porcupine'], 'line 1', '--format'],
     [['--format', 'jsonl'], 'not JSON', '--format'],
   ])('%j', async (words, problem, remedy) => {

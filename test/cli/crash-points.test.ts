@@ -12,7 +12,7 @@ describe('crash-points', { timeout: 30_000 }, () => {
   });
   afterEach(() => rmSync(runs, { recursive: true }));
   const crashPoints = (...words: readonly string[]) =>
-    runHere(['crash-points', '--backend', 'sim', '--nodes', '1', '--seed', '1', '--runs-dir', runs, ...words]);
+    runHere(['run', 'crash-points', '--backend', 'sim', '--nodes', '1', '--seed', '1', '--runs-dir', runs, ...words]);
 
   it('reaches each point after an acknowledged write, and ends with the last', async () => {
     const { status, stdout } = await crashPoints('--points', '4', '--json');
@@ -40,6 +40,6 @@ describe('crash-points', { timeout: 30_000 }, () => {
   });
 
   it('refuses other faults', async () => {
-    expect((await crashPoints('--nemesis', 'kill')).stderr).toContain('has no other faults than its power cuts');
+    expect((await crashPoints('--nemesis', 'kill')).stderr).toContain('--nemesis does not apply');
   });
 });

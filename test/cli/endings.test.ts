@@ -72,14 +72,14 @@ it.runIf(isLong)('is unknown, and no failure, if the user stops the run at once'
 });
 
 it.each([
-  [['run', '--backend', 'sim', '--nodes', '1', '--nemesis', 'partition'], 'it cannot hurt a single node'],
-  [['run', '--election-timeout', '300ms..300ms'], 'at the same time'],
+  [['run', '--backend', 'sim', '--nodes', '1', '--nemesis', 'partition'], 'needs more than one node'],
+  [['run', '--option', 'election-timeout=300ms..300ms'], 'at the same time'],
   [['run', '--nemesis', 'kill:every=90:for=60'], 'each fault lasts 60 s, but the run ends after 30 s'],
-  [['run', '--recovery-timeout', '200ms'], 'may still elect its leader'],
-  [['run', '--op-timeout', '1ms'], 'clients would give up sooner'],
-  [['run', '--backend', 'sim', '--link-latency', '200ms'], 'an election takes up to 404 ms'],
-  [['run', '--backend', 'sim', '--sync-latency', '400ms'], 'too long for --election-timeout'],
-  [['run', '--limits', 'segmentBytes=1'], 'segmentBytes=1 is no limit of a node'],
+  [['run', '--recovery-timeout', '200ms'], 'may not have elected a leader'],
+  [['run', '--op-timeout', '1ms'], 'clients would time out'],
+  [['run', '--backend', 'sim', '--latency', 'link=200ms'], 'an election takes up to 404 ms'],
+  [['run', '--backend', 'sim', '--latency', 'sync=400ms'], 'too long for election-timeout'],
+  [['run', '--option', 'limits=segmentBytes=1'], 'segmentBytes=1 is no limit of a node'],
   [['check', 'no-such-file'], 'there is no file or folder'],
   [['run', '--no-such-option'], 'unknown option'],
 ])('is one document and one sentence for bad usage: %j', async (words, sentence) => {

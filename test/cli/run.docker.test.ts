@@ -51,8 +51,8 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
       expect(await response.json()).toMatchObject({ node: 'n1' });
       const folder = join(runs, 'latest');
       expect(leftoversIn(folder)).not.toEqual([]);
-      expect(stdout).toContain('remove them all: raft-chaos clean');
-      expect((await run(['clean'])).status).toBe(0);
+      expect(stdout).toContain('remove them all: raft-chaos doctor clean');
+      expect((await run(['doctor', 'clean'])).status).toBe(0);
       expect(leftoversIn(folder)).toEqual([]);
     });
   });

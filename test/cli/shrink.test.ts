@@ -8,7 +8,7 @@ import { runHere, withDirectory } from './command-line.ts';
 
 /** The verdict of the command that a smaller history was printed with. */
 async function again(stdout: string): Promise<Results> {
-  const [, words = ''] = /again: raft-chaos (.*)/.exec(stdout) ?? [];
+  const [, words = ''] = /reproduce: raft-chaos (.*)/.exec(stdout) ?? [];
   const checked = await runHere([...words.split(' '), '--json']);
   return JSON.parse(checked.stdout) as Results;
 }
@@ -53,7 +53,7 @@ describe.runIf(isLong)('a simulated run', () => {
       const smallest = realpathSync(join(runs, 'latest'));
       const before = readdirSync(runs, { recursive: true }).length;
       const { status, stdout } = await runHere(['shrink', smallest, '--budget', '60', ...same]);
-      expect(stdout).toContain('not shrunk: the run is as small as it gets');
+      expect(stdout).toContain('not shrunk: the run is already minimal');
       expect(status).toBe(2);
       expect(readdirSync(runs, { recursive: true })).toHaveLength(before);
     });
@@ -65,7 +65,7 @@ describe.runIf(isLong)('a simulated run', () => {
       const { stdout } = await runHere(['shrink', join(runs, 'latest'), '--budget', '8', ...same, '--json']);
       expect(JSON.parse(stdout)).toMatchObject({
         noReturn: null,
-        noReturnSentence: expect.stringMatching(/not found within \d s\. Give the search more time with --budget\.$/),
+        noReturnSentence: expect.stringMatching(/not found within \d s\. Give the search more time/),
       });
     });
   });
@@ -104,7 +104,10 @@ describe('a history that cannot be made again', () => {
       const folder = realpathSync(join(runs, 'latest'));
       const path = join(folder, 'test.json');
       const test = JSON.parse(readFileSync(path, 'utf8')) as TestRecord;
-      writeFileSync(path, JSON.stringify({ ...test, options: { ...test.options, backend: 'docker', world: null } }));
+      writeFileSync(
+        path,
+        JSON.stringify({ ...test, options: { ...test.options, backend: 'docker', latencyUs: null } }),
+      );
       const { status, stdout, stderr } = await runHere(['shrink', folder]);
       expect(status, stdout + stderr).toBe(1);
       expect(existsSync(join(folder, 'smallest', 'report.html'))).toBe(true);

@@ -2,13 +2,13 @@ import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, wri
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { SwarmTally } from '../../src/api/swarm-tally.ts';
 import type { Results } from '../../src/checker/verdict.ts';
-import { SwarmTally } from '../../src/cli/swarm-tally.ts';
-import { completeOptions } from '../../src/controller/options.ts';
-import { ownSystem } from '../../src/controller/own-system.ts';
+import { describeCounts } from '../../src/cli/print-progress.ts';
 import type { TestRecord } from '../../src/controller/run-folder.ts';
 import { nemesisKinds } from '../../src/nemesis/spec.ts';
 import { isLong } from '../support/long.ts';
+import { specOf } from '../support/spec.ts';
 import { run, runHere, start, withDirectory } from './command-line.ts';
 
 /** Fixed, since a swarm would draw up to eight times as many operations. */
@@ -116,7 +116,7 @@ describe('raft-chaos run --backend sim --seeds', () => {
       const words = ['run', '--backend', 'sim', '--seeds', '4', '--seed', '549', '--time-limit', '2', ...light];
       const { status, stdout, stderr } = await runHere([...words, '--runs-dir', runs]);
       expect(stdout, stderr).toMatch(/4 of 4 runs: 4 valid, 0 invalid, 0 unknown; \d+ s simulated/);
-      expect(stdout).toContain('1 were made twice and were the same');
+      expect(stdout).toContain('1 were repeated');
       expect(status).toBe(0);
       expect(stderr).toContain('seeds from 549');
       expect(readdirSync(runs)).toEqual([]);
@@ -141,7 +141,7 @@ describe('raft-chaos run --backend sim --seeds', () => {
       expect(to.operations).toBeLessThanOrEqual(20);
       for (const each of [kept, small]) {
         const replayed = await runHere(['replay', each?.folder ?? '', '--runs-dir', runs]);
-        expect(replayed.stdout).toContain(`replayed: 1 of 1 made the same history, sha256 ${each?.historySha256}`);
+        expect(replayed.stdout).toContain(`replayed: 1 of 1 had the same history, sha256 ${each?.historySha256}`);
         expect(replayed.status).toBe(1);
       }
     });
@@ -170,7 +170,7 @@ describe('raft-chaos run --backend sim --seeds', () => {
       ]);
       const [, invalid] = /2 of 2 runs: \d+ valid, (\d+) invalid/.exec(stdout) ?? [];
       expect(Number(invalid)).toBeGreaterThan(1);
-      expect(stdout.match(/again: raft-chaos run --backend sim --nodes 3/g)?.length).toBeGreaterThan(1);
+      expect(stdout.match(/reproduce: raft-chaos run .*--backend sim .*--nodes 3/g)?.length).toBeGreaterThan(1);
       expect(status).toBe(1);
     });
   });
@@ -178,13 +178,13 @@ describe('raft-chaos run --backend sim --seeds', () => {
   it('counts the time of its runs alone, not that of shrinking', () => {
     vi.useFakeTimers();
     try {
-      const tally = new SwarmTally(1, ownSystem);
+      const tally = new SwarmTally(1, []);
       vi.advanceTimersByTime(2000);
-      const options = completeOptions({ backend: 'sim' }, 1);
+      const options = specOf({ backend: 'sim' }, 1);
       const found = { valid: false, summary: '', anomalies: [], historySha256: '' } as const;
       tally.add({ options, ...found, fairWindows: 0, virtualNs: 10e9, eventCount: 1, reachedStates: [] });
       vi.advanceTimersByTime(60_000);
-      expect(tally.line()).toContain('10 s simulated in 2 s, 5 times real time');
+      expect(describeCounts(tally.counts())).toContain('10 s simulated in 2 s, 5 times real time');
     } finally {
       vi.useRealTimers();
     }
@@ -193,7 +193,7 @@ describe('raft-chaos run --backend sim --seeds', () => {
   it('says at once what does not go together', async () => {
     const words = ['run', '--backend', 'sim', '--seeds', '50', '--nemesis', 'partition', '--nodes', '1'];
     const { status, stderr } = await runHere(words);
-    expect(stderr).toContain('it cannot hurt a single node');
+    expect(stderr).toContain('needs more than one node');
     expect(status).toBe(254);
   });
 });
@@ -207,7 +207,7 @@ describe('a swarm that is interrupted', () => {
       await new Promise((resolve) => setTimeout(resolve, 500));
       running.kill('SIGINT');
       const { status, stdout, stderr } = await running.finished;
-      expect(stderr).toContain('ending the runs under way');
+      expect(stderr).toContain('stopping gracefully');
       const { made } = JSON.parse(stdout) as SwarmJson;
       expect(JSON.parse(stdout)).toMatchObject({ interrupted: true, asked: 100_000 });
       expect(made).toBeLessThan(100_000);
@@ -251,7 +251,7 @@ describe('raft-chaos replay', () => {
       lines[9] += ' ';
       writeFileSync(path, lines.join('\n'));
       const { status, stderr } = await runHere(['replay', folder, '--runs-dir', runs]);
-      expect(stderr).toContain('they differ from line 10 on');
+      expect(stderr).toContain('from line 10 on');
       expect(status).toBe(255);
     });
   });
@@ -274,7 +274,7 @@ describe('raft-chaos replay', () => {
       const results = JSON.parse(readFileSync(path, 'utf8')) as Results;
       writeFileSync(path, JSON.stringify({ ...results, valid: false, anomalies }));
       const { status, stdout, stderr } = await runHere(['replay', folder, '--runs-dir', runs]);
-      expect(stdout, stderr).toContain('the code has changed since the original run: the failure did not come again');
+      expect(stdout, stderr).toContain('the code has changed since the original run: the failure did not recur');
       expect(stdout).toMatch(/^VALID/);
       expect(status).toBe(0);
     });
@@ -298,8 +298,8 @@ describe('raft-chaos replay', () => {
       const folder = changed(runs, () => {});
       damage(join(folder, 'history.jsonl'));
       const { status, stdout, stderr } = await runHere(['replay', folder, '--runs-dir', runs]);
-      expect(stderr).toContain('So the run is made again from test.json alone');
-      expect(stdout).toContain('replayed: 1 of 1 made the same history');
+      expect(stderr).toContain('uses only test.json');
+      expect(stdout).toContain('replayed: 1 of 1 had the same history');
       expect(status).toBe(0);
     });
   });
@@ -308,7 +308,7 @@ describe('raft-chaos replay', () => {
     await withDirectory(async (runs) => {
       const folder = changed(runs, (test) => {
         Object.assign(test, { command: 'raft-chaos replay runs/other' });
-        Object.assign(test.options, { backend: 'docker', world: null });
+        Object.assign(test.options, { backend: 'docker', latencyUs: null });
       });
       rmSync(join(folder, 'history.jsonl'));
       const { status, stderr } = await runHere(['replay', folder, '--runs-dir', runs]);
@@ -323,18 +323,22 @@ describe('raft-chaos replay', () => {
         versions['program'] = 'another';
       });
       const { status, stdout, stderr } = await runHere(['replay', folder, '--runs-dir', runs]);
-      expect(stderr).toContain('warning: the run was made by program another');
+      expect(stderr).toContain('warning: the run was recorded by program another');
       expect(stdout).toContain('replayed: 1 of 1');
       expect(status).toBe(0);
     });
   });
 
   it.each<[string, (test: Mutable) => void, string]>([
-    ['a world that is missing', ({ options }) => delete options['world'], 'lacks options.world'],
-    ['time-outs that are missing', ({ options }) => Object.assign(options, { timing: {} }), 'lacks options.timing'],
+    ['a world that is missing', ({ options }) => delete options['latencyUs'], 'no valid options.latencyUs'],
+    [
+      'time-outs that are missing',
+      ({ options }) => Object.assign(options['system'] as object, { timing: {} }),
+      'no valid options.system',
+    ],
     [
       'a nemesis that is not there',
-      ({ options }) => Object.assign(options, { nemeses: ['moth'] }),
+      ({ options }) => Object.assign(options, { nemeses: [{ name: 'moth', options: {} }] }),
       'no nemesis "moth"',
     ],
   ])('refuses %s, and makes no run', async (_what, change, problem) => {

@@ -30,7 +30,7 @@ function makeCluster(
 ): Cluster {
   return new DockerCluster(
     { runId, nodes, seed: 7 },
-    { say: told, environment: { ...process.env, ...environment }, system: raftSystem({}, program) },
+    { say: told, environment: { ...process.env, ...environment }, system: raftSystem(program) },
   );
 }
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import type { Cluster, Link } from '../../src/cluster/cluster.ts';
 import { nodeStatus } from '../../src/cluster/status.ts';
-import { isInjectable } from '../../src/nemesis/spec.ts';
+import { isInjectable, parseNemesis } from '../../src/nemesis/spec.ts';
 import {
   callNode,
   codeOf,
@@ -49,7 +49,7 @@ export function faultConformance(subject: () => Cluster, isGuest: () => boolean)
     const lacks = parts.flatMap(([nemesis]) => (has.includes(nemesis) ? [] : [nemesis]));
     const lacksInDocker = [...(isGuest() ? ['power', 'disk'] : []), 'restart:addresses=new'];
     expect(lacks).toEqual(cluster.backend === 'sim' ? [] : lacksInDocker);
-    const injectable = parts.filter(([nemesis]) => isInjectable(nemesis, cluster));
+    const injectable = parts.filter(([nemesis]) => isInjectable(parseNemesis(nemesis), cluster));
     expect(injectable.map(([nemesis]) => nemesis)).toEqual(has);
   });
 

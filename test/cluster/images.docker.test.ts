@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { connectEngine } from '../../src/cluster/docker/engine.ts';
 import { nodeHooks } from '../../src/cluster/docker/images/base-image.ts';
 import { podImages } from '../../src/cluster/docker/images/images.ts';
-import { preparedSystem } from '../../src/controller/user-module.ts';
+import { preparedSystem } from '../../src/controller/spec/user-module.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
 import { type ImageSource, imageOf } from '../../src/system/definition.ts';
 import { withDirectory, writeFiles } from '../cli/command-line.ts';

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { completeOptions } from '../../src/controller/options.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
-import { preparedSystem } from '../../src/controller/user-module.ts';
+import { preparedSystem } from '../../src/controller/spec/user-module.ts';
 import type { SystemDefinition } from '../../src/system/definition.ts';
 import { withProgramFiles } from '../support/hosted-world.ts';
+import { specOf } from '../support/spec.ts';
 
 /** Answers with its name, that of the peer which it asks, and whether that peer saw the address which DNS has for this node. */
 const main = `
@@ -38,7 +38,7 @@ it('clients and peers reach the node that they mean, after nodes have taken over
     };
     const system = await preparedSystem(definition, definition.name, null);
     const nemeses = ['restart:addresses=new:every=2:times=3'];
-    const options = completeOptions({ backend: 'sim', system, nemeses, timeLimitMs: 20_000, rate: 10 }, 1);
+    const options = specOf({ backend: 'sim', system, nemeses, timeLimitMs: 20_000, rate: 10 }, 1);
     const { results } = await simulateRun(options, { system: system.definition });
     expect(results.anomalies).toEqual([]);
     expect(results.faults[0]?.evidence.join()).toContain('instead of');

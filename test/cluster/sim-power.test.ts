@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
-import { completeOptions } from '../../src/controller/options.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import { isLong } from '../support/long.ts';
+import { specOf } from '../support/spec.ts';
 import { callNode, untilAnswers, untilBroadcast, untilDelivered } from './conformance-steps.ts';
 
 it.each(isLong ? ['killed', 'paused', 'running'] : ['running'])(
@@ -10,7 +10,7 @@ it.each(isLong ? ['killed', 'paused', 'running'] : ['running'])(
   async (state) => {
     let lost = 0;
     for (let seed = 1; seed <= 12; seed++) {
-      const cluster = createSimulation(completeOptions({ backend: 'sim', nodeCount: 3 }, seed), { traced: false });
+      const cluster = createSimulation(specOf({ backend: 'sim', nodeCount: 3 }, seed), { traced: false });
       const { power, disks } = cluster;
       const scenario = async (): Promise<void> => {
         await cluster.start();

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { completeOptions } from '../../src/controller/options.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
-import { preparedSystem } from '../../src/controller/user-module.ts';
+import { preparedSystem } from '../../src/controller/spec/user-module.ts';
 import type { SystemDefinition } from '../../src/system/definition.ts';
 import { withProgramFiles } from '../support/hosted-world.ts';
+import { specOf } from '../support/spec.ts';
 
 /** Simulates a supervised program that runs `code` at each start, which is counted in `start`. Resolves to the run. */
 function supervised(code: string, onRequest = '') {
@@ -20,7 +20,7 @@ function supervised(code: string, onRequest = '') {
       clients: { 'unique-ids': (node) => ({ generate: () => node.get('/') }) },
     };
     const system = await preparedSystem(definition, definition.name, null);
-    const options = completeOptions({ backend: 'sim', system, nemeses: [], timeLimitMs: 9000, rate: 1 }, 1);
+    const options = specOf({ backend: 'sim', system, nemeses: [], timeLimitMs: 9000, rate: 1 }, 1);
     return simulateRun(options, { system: system.definition });
   });
 }

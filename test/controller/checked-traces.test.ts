@@ -5,11 +5,11 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type BrokenRule, checkProtocol, type ProtocolRule } from '../../src/checker/protocol.ts';
 import { counted } from '../../src/checker/verdict.ts';
 import { recordBrokenRules } from '../../src/controller/checked-traces.ts';
-import { completeOptions, type RunOptions } from '../../src/controller/options.ts';
-import { drawOptions } from '../../src/controller/swarm/draw.ts';
+import type { RunSpec } from '../../src/controller/spec/run-spec.ts';
 import type { NewOperation, Operation } from '../../src/history/operation.ts';
 import { isLong } from '../support/long.ts';
 import { simulate } from '../support/simulate.ts';
+import { drawnSpecOf, specOf } from '../support/spec.ts';
 
 let runsDirectory = '';
 beforeAll(() => {
@@ -23,7 +23,7 @@ interface Found {
   readonly traced: readonly Operation[];
 }
 
-async function found(options: RunOptions): Promise<Found> {
+async function found(options: RunSpec): Promise<Found> {
   const run = await simulate(options, runsDirectory);
   const recorded: NewOperation[] = [];
   await recordBrokenRules((operation) => recorded.push(operation), run.folder, run.test, undefined);
@@ -38,11 +38,8 @@ function brokenIn(operations: readonly Operation[]): BrokenRule[] {
     .map(({ value }) => value as BrokenRule);
 }
 
-const light = completeOptions(
-  { backend: 'sim', nodeCount: 3, nemeses: ['kill:at=1:for=1'], timeLimitMs: 3000, rate: 20 },
-  1,
-);
-const drawn = Array.from({ length: 30 }, (_, seed) => drawOptions({ backend: 'sim', timeLimitMs: 15_000 }, seed));
+const light = specOf({ backend: 'sim', nodeCount: 3, nemeses: ['kill:at=1:for=1'], timeLimitMs: 3000, rate: 20 }, 1);
+const drawn = Array.from({ length: 30 }, (_, seed) => drawnSpecOf({ backend: 'sim', timeLimitMs: 15_000 }, seed));
 
 it.each(isLong ? [light, ...drawn] : [light])(
   'traces of correct nodes show no broken rule (seed $seed)',
@@ -61,7 +58,7 @@ it.runIf(isLong).each<[string, ProtocolRule]>([
   ['forgotten-vote', 'one-vote'],
   ['hasty-membership', 'leader-completeness'],
 ])('traces name the same broken rule as the simulation with the bug %s', async (bug, rule) => {
-  const { seen, traced } = await found(completeOptions({ backend: 'sim', bug, timeLimitMs: 20_000 }, 3));
+  const { seen, traced } = await found(specOf({ backend: 'sim', bug, timeLimitMs: 20_000 }, 3));
   const [broken] = brokenIn(traced);
   // The simulation may have found an earlier violation for which the traces lack details.
   const same = seen.find((each) => each.rule === rule);

@@ -1,12 +1,16 @@
-import { Command } from 'commander';
+import * as v from 'valibot';
 import { expect, it } from 'vitest';
-import { addRunOptions, askedWorkload, firstSeed, givenOptions, type RunArguments } from '../../src/cli/run-options.ts';
-import { completeOptions, type GivenOptions } from '../../src/controller/options.ts';
-import { commandOf } from '../../src/controller/run-command.ts';
+import { loadRequest } from '../../src/api/run.ts';
+import { parseOptions } from '../../src/base/options.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
-import { requireRunOptions } from '../../src/controller/stored-options.ts';
+import { commandOf, optionsOfCommand } from '../../src/controller/spec/command.ts';
+import { randomSeed, resolveSpec } from '../../src/controller/spec/resolve.ts';
+import { runOptions } from '../../src/controller/spec/run-options.ts';
+import { type RunSpec, runSpecSchema } from '../../src/controller/spec/run-spec.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
 import type { SystemDefinition } from '../../src/system/definition.ts';
+import { workloadNamed } from '../../src/workload/workloads.ts';
+import { nemesesIn, specOf, type TestRequest } from '../support/spec.ts';
 
 const database = defineSystem({
   name: 'database',
@@ -18,9 +22,9 @@ const database = defineSystem({
 const system = { module: './database.ts', definition: database };
 
 /** The options of the runs with the seeds 1 to 5. */
-function series(given: Partial<GivenOptions> = {}, changes: Partial<SystemDefinition> = {}) {
+function series(given: Partial<TestRequest> = {}, changes: Partial<SystemDefinition> = {}) {
   const changed = { ...system, definition: { ...database, ...changes } };
-  return [1, 2, 3, 4, 5].map((seed) => completeOptions({ backend: 'docker', system: changed, ...given }, seed));
+  return [1, 2, 3, 4, 5].map((seed) => specOf({ backend: 'docker', system: changed, ...given }, seed));
 }
 
 const plansOf = (...asked: Parameters<typeof series>) => series(...asked).map(({ plan }) => plan);
@@ -28,34 +32,34 @@ const plansOf = (...asked: Parameters<typeof series>) => series(...asked).map(({
 it('gives five seeds five plans, and a drawn seed the usual one', () => {
   expect(plansOf()).toEqual(['usual', 'full-speed', 'pauses', 'crashes', 'partitions']);
   expect(Math.max(...series().map(({ timeLimitMs }) => timeLimitMs))).toBeLessThanOrEqual(60_000);
-  const drawn = Array.from({ length: 20 }, () => completeOptions({ backend: 'docker', system }, firstSeed(undefined)));
+  const drawn = Array.from({ length: 20 }, () => specOf({ backend: 'docker', system }, randomSeed()));
   expect(new Set(drawn.map(({ plan }) => plan))).toEqual(new Set(['usual']));
 });
 
 it('has no plan if the user names the faults, or for our own node', () => {
-  for (const options of series({ nemeses: ['kill'] })) expect(options).toMatchObject({ rate: 100, opTimeoutMs: 2000 });
-  expect(completeOptions({ backend: 'docker' }, 2)).not.toHaveProperty('plan');
+  for (const options of series({ nemeses: ['kill'] }))
+    expect(options).toMatchObject({ rate: 100, opTimeoutMs: [2000, 2000] });
+  expect(specOf({ backend: 'docker' }, 2)).not.toHaveProperty('plan');
 });
 
 it.each([100, 5000, 33_333, 600_000])('obeys what the user gives, and fits its faults into %i ms', (timeLimitMs) => {
-  const given = { timeLimitMs, rate: 7, opTimeoutMs: 3 };
-  const all = series({ ...given, quietMs: 0, workloadOptions: { writes: 9 } });
-  for (const options of all) expect(options).toMatchObject({ ...given, workloadOptions: { writes: 9 } });
-  expect(all.some(({ quietMs, patientTimeoutMs }) => (quietMs ?? patientTimeoutMs) !== undefined)).toBe(false);
-  expect(all[1]?.workloadOptions).toEqual({ keys: 6, writes: 9 });
+  const given = { timeLimitMs, rate: 7, opTimeoutMs: [3, 3], quietTimeMs: 0 } as const;
+  const workload = { module: null, definition: workloadNamed('append'), options: { writes: 9 } };
+  const all = series({ ...given, workload });
+  for (const options of all) expect(options).toMatchObject({ ...given, workload: { options: { writes: 9 } } });
+  expect(all[1]?.workload.options).toEqual({ keys: 6, writes: 9 });
 });
 
 it('has no fault that the system does not claim to survive', () => {
   const survives = ['kill:target=one', 'pause'];
   expect(plansOf({}, { survives })).toEqual(['usual', 'full-speed', 'pauses', 'usual', 'usual']);
-  expect(series({}, { survives })[3]?.nemeses).toEqual(survives);
+  expect(series({}, { survives }).map(nemesesIn)[3]).toEqual(survives);
   expect(series({}, { survives: [] }).flatMap(({ nemeses }) => nemeses)).toEqual([]);
   expect(plansOf({ nodeCount: 1 })).toEqual(['usual', 'full-speed', 'pauses', 'crashes', 'usual']);
 });
 
 it('hurts disks, power and clocks only if the system claims to survive that', () => {
-  const ofMachine = ({ nemeses }: { nemeses: readonly string[] }) =>
-    nemeses.filter((spec) => /^(disk|power|clock)/.test(spec));
+  const ofMachine = (options: RunSpec) => nemesesIn(options).filter((spec) => /^(disk|power|clock)/.test(spec));
   expect(series().flatMap(ofMachine)).toEqual([]);
   const [usual, fullSpeed, , crashes] = series(
     {},
@@ -63,9 +67,9 @@ it('hurts disks, power and clocks only if the system claims to survive that', ()
   ).map(ofMachine);
   expect(usual).toEqual(['power:at=26:for=2', 'disk:fault=slow:at=8:for=2', 'clock:at=3']);
   expect([fullSpeed, crashes]).toEqual([[], ['power:target=all:at=28:for=1']]);
-  const own = (given: GivenOptions) => ofMachine(completeOptions(given, 1)).map((spec) => spec.replace(/:at.*/, ''));
+  const own = (given: TestRequest) => ofMachine(specOf(given, 1)).map((spec) => spec.replace(/:at.*/, ''));
   expect(own({ backend: 'docker' })).toEqual(['power', 'disk', 'clock']);
-  expect(own({ backend: 'docker', leaseClockDrift: 0.1, timeLimitMs: 100 })).toEqual([
+  expect(own({ backend: 'docker', systemOptions: { 'lease-clock-drift': '0.1' }, timeLimitMs: 100 })).toEqual([
     'power',
     'disk',
     'clock:fault=jump',
@@ -75,16 +79,16 @@ it('hurts disks, power and clocks only if the system claims to survive that', ()
 
 it('loses answers of dependencies in every plan', () => {
   const all = series({}, { dependencies: { db: { image: 'db:1', port: 1 } } });
-  expect(all.map(({ nemeses }) => nemeses[0])).toEqual(all.map(() => 'network:fault=answers:nodes=db'));
+  expect(all.map((options) => nemesesIn(options)[0])).toEqual(all.map(() => 'network:fault=answers:nodes=db'));
 });
 
 it('stores the options of a plan, and prints a command that has them all', async () => {
   for (const options of series()) {
-    expect(requireRunOptions(JSON.parse(JSON.stringify(options)), 'test.json')).toEqual(options);
-    const words = commandOf(options).replaceAll("'", '').split(' ').slice(2);
-    const asked = addRunOptions(new Command()).parse(words, { from: 'user' }).opts<RunArguments>();
-    const given = givenOptions(asked, 'docker', { system, ...(await askedWorkload(asked.workload)) });
-    expect({ ...completeOptions(given, firstSeed(asked.seed)), plan: options.plan }).toEqual(options);
+    expect(v.parse(runSpecSchema, JSON.parse(JSON.stringify(options)))).toEqual(options);
+    const { system: module, ...values } = parseOptions(runOptions, optionsOfCommand(commandOf(options)));
+    expect([module, values.backend]).toEqual([system.module, 'docker']);
+    const request = { ...(await loadRequest(values)), backend: 'docker', system } as const;
+    expect({ ...resolveSpec(request, values.seed ?? 0), plan: options.plan }).toEqual(options);
   }
 });
 
@@ -95,9 +99,9 @@ it('leaves the cluster alone for the quiet time before the final reads', async (
     nodeCount: 1,
     nemeses: [],
     timeLimitMs: 500,
-    quietMs: 3000,
+    quietTimeMs: 3000,
   } as const;
-  const { operations, results } = await simulateRun(completeOptions(given, 1));
+  const { operations, results } = await simulateRun(specOf(given, 1));
   const recovered = operations.findLast(({ f }) => f === 'recovery');
   const read = operations.slice(recovered?.index).find(({ f, type }) => f === 'read' && type === 'invoke');
   expect((read?.time ?? 0) - (recovered?.time ?? 0)).toBeGreaterThanOrEqual(3e9);
@@ -105,9 +109,9 @@ it('leaves the cluster alone for the quiet time before the final reads', async (
 });
 
 it('lets half of the clients outwait a pause, while the others give up', async () => {
-  const load = { timeLimitMs: 4000, opTimeoutMs: 1000, patientTimeoutMs: 5000, readers: { count: 0 } };
+  const load = { timeLimitMs: 4000, opTimeoutMs: [1000, 5000], readers: { count: 0 } } as const;
   const given = { backend: 'sim', workload: 'set', nodeCount: 1, concurrency: { count: 2 }, ...load } as const;
-  const { operations } = await simulateRun(completeOptions({ ...given, nemeses: ['pause:at=0.5:for=2.5'] }, 1));
+  const { operations } = await simulateRun(specOf({ ...given, nemeses: ['pause:at=0.5:for=2.5'] }, 1));
   const unknown = operations.filter(({ type, process }) => type === 'info' && process !== 'nemesis');
   expect(new Set(unknown.map(({ process }) => Number(process) % 2))).toEqual(new Set([1]));
 });

@@ -5,22 +5,23 @@ import type { ChaosError } from '../../src/base/errors.ts';
 import { targetNodes } from '../../src/cluster/cluster.ts';
 import { createCluster } from '../../src/controller/backend.ts';
 import { requireInjectable } from '../../src/controller/nemeses.ts';
-import { completeOptions, type GivenOptions, type LoadedSystem } from '../../src/controller/options.ts';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
-import { loadSystem } from '../../src/controller/user-module.ts';
+import type { LoadedSystem } from '../../src/controller/spec/user-module.ts';
+import { loadSystem } from '../../src/controller/spec/user-module.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
 import { withDirectory } from '../cli/command-line.ts';
+import { nemesesIn, specOf, type TestRequest } from '../support/spec.ts';
 
 const shop = join(import.meta.dirname, '../support/shop.ts');
 
-function simulated(system: LoadedSystem, seed: number, given: Partial<GivenOptions> = {}) {
-  const options = completeOptions({ backend: 'sim', system, timeLimitMs: 2000, rate: 20, ...given }, seed);
+function simulated(system: LoadedSystem, seed: number, given: Partial<TestRequest> = {}) {
+  const options = specOf({ backend: 'sim', system, timeLimitMs: 2000, rate: 20, ...given }, seed);
   return simulateRun(options, { system: system.definition });
 }
 
 it('finds orders that a service places twice when answers of its dependency are lost, in the same way again', async () => {
   const system = await loadSystem(shop);
-  const given: Partial<GivenOptions> = { nemeses: ['network:fault=answers:nodes=ledger:at=0.2:for=1.5:percent=50'] };
+  const given: Partial<TestRequest> = { nemeses: ['network:fault=answers:nodes=ledger:at=0.2:for=1.5:percent=50'] };
   const found = await simulated(system, 1, given);
   expect(found.results.anomalies.map(({ kind }) => kind)).toContain('duplicated');
   expect((await simulated(system, 1, given)).historySha256).toBe(found.historySha256);
@@ -36,14 +37,14 @@ it('kills a dependency only if it promises to survive that, and always cuts it o
   const made = { port: 1, simulate: async () => undefined };
   const dependencies = { ledger: made, mail: { ...made, survives: ['kill'] } };
   const system = { module, definition: { ...definition, dependencies } };
-  const cluster = createSimulation(completeOptions({ backend: 'sim', system }, 1), {
+  const cluster = createSimulation(specOf({ backend: 'sim', system }, 1), {
     system: system.definition,
     traced: false,
   });
   expect(cluster.nodes).toEqual(['n1', 'n2', 'ledger', 'mail']);
   expect(targetNodes(cluster, 'kill')).toEqual(['n1', 'n2', 'mail']);
   expect(targetNodes(cluster, 'partition')).toEqual(cluster.nodes);
-  expect(completeOptions({ backend: 'sim', system }, 1).nemeses).toEqual([
+  expect(nemesesIn(specOf({ backend: 'sim', system }, 1))).toEqual([
     'network:fault=answers:nodes=ledger+mail',
     'partition',
     'kill',
@@ -51,7 +52,7 @@ it('kills a dependency only if it promises to survive that, and always cuts it o
     'kill:nodes=mail:at=8500ms:for=1000ms',
   ]);
   const promising = { module, definition: { ...system.definition, failoverMs: 5000 } };
-  expect(completeOptions({ backend: 'sim', system: promising }, 1).nemeses[0]).toBe('partition');
+  expect(nemesesIn(specOf({ backend: 'sim', system: promising }, 1))[0]).toBe('partition');
 });
 
 /** A dependency that gives out numbers, and nodes that pass them on. They could not start without it. */
@@ -85,7 +86,7 @@ it('starts a simulated function as a dependency before the nodes, on a machine o
 it('names what is missing in the description of a dependency', async () => {
   const { definition, module } = await loadSystem(shop);
   const complete = (backend: 'sim' | 'docker') => () =>
-    completeOptions({ backend, system: { module, definition: { ...definition, dependencies: ['db'] } } }, 1);
+    specOf({ backend, system: { module, definition: { ...definition, dependencies: ['db'] } } }, 1);
   expect(complete('sim')).toThrow('shop cannot be simulated: its dependency db has no `program`');
   expect(complete('docker')).toThrow('shop cannot run in Docker: its dependency db has no `image`');
   const wrong = { db: { program: './db.ts' }, mail: { port: 25, ports: 1 } };
@@ -96,10 +97,11 @@ it('names what is missing in the description of a dependency', async () => {
 
 it('recommends a simulation only for a system that can be simulated', async () => {
   const remedyFor = async (system: LoadedSystem) => {
-    const options = completeOptions({ backend: 'docker', system, nemeses: ['directory'] }, 1);
-    const cluster = await createCluster(options, system.definition, 'run', () => {});
+    const options = specOf({ backend: 'docker', system, nemeses: ['directory'] }, 1);
+    const definitions = { system: system.definition };
+    const cluster = await createCluster(options, definitions, 'run', () => {});
     try {
-      return requireInjectable({ options, cluster, record: () => {} });
+      return requireInjectable({ options, definitions, cluster, record: () => {} });
     } catch (error) {
       return (error as ChaosError).remedy;
     }
@@ -109,7 +111,7 @@ it('recommends a simulation only for a system that can be simulated', async () =
   const dependencies = { db: { image: 'postgres', port: 5432 } };
   const inDocker = { ...system, definition: { ...system.definition, dependencies } };
   expect(await remedyFor(inDocker)).toBe('Leave these nemeses out.');
-  expect(() => completeOptions({ backend: 'docker', system: inDocker, linkLatencyUs: [1, 2] }, 1)).toThrow(
-    expect.objectContaining({ remedy: 'Leave them out.' }),
+  expect(() => specOf({ backend: 'docker', system: inDocker, latencyUs: { link: [1, 2] } }, 1)).toThrow(
+    expect.objectContaining({ remedy: 'Omit it.' }),
   );
 });

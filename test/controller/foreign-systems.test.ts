@@ -1,11 +1,15 @@
+import * as v from 'valibot';
 import { expect, it } from 'vitest';
+import { loadStoredCode } from '../../src/api/stored-code.ts';
 import type { UsageError } from '../../src/base/errors.ts';
+import { Interrupt } from '../../src/base/interrupt.ts';
 import { judgeRun } from '../../src/controller/judge-run.ts';
-import { completeOptions, type GivenOptions } from '../../src/controller/options.ts';
-import { commandOf } from '../../src/controller/run-command.ts';
-import { requireRunOptions, withNewOptions } from '../../src/controller/stored-options.ts';
+import type { TestRecord } from '../../src/controller/run-folder.ts';
+import { commandOf } from '../../src/controller/spec/command.ts';
+import { runSpecSchema } from '../../src/controller/spec/run-spec.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
+import { nemesesIn, specOf, type TestRequest } from '../support/spec.ts';
 
 const database = defineSystem({
   name: 'database',
@@ -18,39 +22,45 @@ const database = defineSystem({
   clients: { append: () => ({ transact: async (operations) => operations }) },
 });
 
-const given: GivenOptions = { backend: 'docker', system: { module: "./the database's.ts", definition: database } };
+const given: TestRequest = { backend: 'docker', system: { module: "./the database's.ts", definition: database } };
 
 it('takes nodes, faults and promise from the definition of the system', () => {
-  const options = completeOptions(given, 1);
-  expect(options).toMatchObject({ nodes: ['n1'], nemeses: ['kill', 'pause'], workload: 'append', timing: null });
-  expect(options.foreign).toEqual({
+  const options = specOf(given, 1);
+  expect(options).toMatchObject({ nodes: ['n1'], workload: { name: 'append' } });
+  expect(nemesesIn(options)).toEqual(['kill', 'pause']);
+  expect(options.system).toEqual({
+    name: 'database',
     module: "./the database's.ts",
     options: { isolation: 'snapshot' },
-    promise: 'snapshot-isolation',
+    overridden: [],
+    guarantee: 'snapshot-isolation',
     failoverMs: 15_000,
+    timing: null,
+    dependencies: [],
   });
   // Long enough for a node to start, and shorter than a fault.
-  expect(options).toMatchObject({ recoveryTimeoutMs: 60_000, opTimeoutMs: 2000 });
-  expect(requireRunOptions(JSON.parse(JSON.stringify(options)), 'test.json')).toEqual(options);
+  expect(options).toMatchObject({ recoveryTimeoutMs: 60_000, opTimeoutMs: [2000, 2000] });
+  expect(v.parse(runSpecSchema, JSON.parse(JSON.stringify(options)))).toEqual(options);
 });
 
-it('replays with the default of an option that the module has gained since', () => {
-  const stored = completeOptions({ ...given, systemOptions: { isolation: 'serializable' } }, 1);
+it('replays with the default of an option that the module has gained since', async () => {
+  const stored = specOf({ ...given, systemOptions: { isolation: 'serializable' } }, 1);
   const newer = { ...database, options: { ...database.options, version: { summary: 'of the server', default: '2' } } };
-  expect(withNewOptions(stored, newer).foreign?.options).toEqual({ isolation: 'serializable', version: '2' });
+  const context = { interrupt: new Interrupt(), emit: () => {} };
+  const { spec } = await loadStoredCode({ options: stored } as TestRecord, { system: newer }, context);
+  expect(spec.system.options).toEqual({ isolation: 'serializable', version: '2' });
 });
 
 it('prints a command with the module and its options', () => {
-  const options = completeOptions({ ...given, systemOptions: { isolation: 'serializable' } }, 1);
-  expect(options.foreign?.promise).toBe('serializable');
-  expect(commandOf(options)).toContain(
-    `--system './the database'\\''s.ts' --option isolation=serializable --workload append`,
-  );
-  expect(commandOf(options)).not.toMatch(/--heartbeat|--election-timeout|--snapshot-every|--bug/);
+  const options = specOf({ ...given, systemOptions: { isolation: 'serializable' } }, 1);
+  expect(options.system.guarantee).toBe('serializable');
+  expect(commandOf(options)).toContain(`--system './the database'\\''s.ts' --workload append`);
+  expect(commandOf(options)).toContain(' --option isolation=serializable ');
+  expect(commandOf(options)).not.toMatch(/heartbeat|election-timeout|snapshot-every|--bug/);
 });
 
 it.each([
-  [{ isolaton: 'serializable' }, 'there is no option of', 'Did you mean isolation?'],
+  [{ isolaton: 'serializable' }, 'there is no --option of', 'Did you mean isolation?'],
   [{ isolation: 'none' }, '--option isolation with the value "none"', 'snapshot, serializable'],
 ])('refuses the options %j', (systemOptions, problem, remedy) => {
   expect(refusal({ ...given, systemOptions })).toMatchObject({
@@ -62,7 +72,7 @@ it.each([
 it('leaves out the faults that need several nodes if there is only one', () => {
   const definition = { ...database, survives: ['partition', 'kill'] };
   const nemesesOn = (nodeCount: number) =>
-    completeOptions({ ...given, nodeCount, system: { module: './x.ts', definition } }, 1).nemeses;
+    nemesesIn(specOf({ ...given, nodeCount, system: { module: './x.ts', definition } }, 1));
   expect([nemesesOn(1), nemesesOn(3)]).toEqual([['kill'], ['partition', 'kill']]);
 });
 
@@ -83,9 +93,9 @@ it('refuses a system whose clients fit no workload', () => {
   });
 });
 
-function refusal(wrong: GivenOptions): UsageError | null {
+function refusal(wrong: TestRequest): UsageError | null {
   try {
-    completeOptions(wrong, 1);
+    specOf(wrong, 1);
     return null;
   } catch (error) {
     return error as UsageError;
@@ -148,12 +158,12 @@ it.each([
   ['snapshot', true],
   ['serializable', false],
 ])('holds a system that promises %s isolation to that, also without its module', (isolation, valid) => {
-  const options = completeOptions({ ...given, nemeses: [], systemOptions: { isolation } }, 1);
+  const options = specOf({ ...given, nemeses: [], systemOptions: { isolation } }, 1);
   expect(judgeRun(options, writeSkew).checkers['list-append']?.valid).toBe(valid);
 });
 
 it("fails a run if a node's output shows a crash, and reports errors of drivers", () => {
-  const options = completeOptions({ ...given, nemeses: [] }, 1);
+  const options = specOf({ ...given, nemeses: [] }, 1);
   const failing = [{ kind: 'crash', node: 'n1', source: 'stderr.log', line: 3, text: 'PANIC:  no space left' }];
   const ofNemesis = [
     { f: 'driver-error', value: { node: 'n1', code: 'ECONNRESET', message: 'read ECONNRESET' } },
@@ -181,7 +191,7 @@ it("requires progress within the system's own time limit", () => {
   });
   const kinds = (failoverMs: number) => {
     const definition = { ...database, failoverMs };
-    const options = completeOptions({ ...given, system: { module: 'database.ts', definition } }, 1);
+    const options = specOf({ ...given, system: { module: 'database.ts', definition } }, 1);
     return judgeRun(options, history).anomalies.map(({ kind }) => kind);
   };
   expect(kinds(4000)).toContain('no-progress');

@@ -2,21 +2,19 @@ import { describe, expect, it } from 'vitest';
 import { isProtocolRule } from '../../src/checker/protocol.ts';
 import type { Cluster } from '../../src/cluster/cluster.ts';
 import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
-import { completeOptions, type GivenOptions } from '../../src/controller/options.ts';
 import { type SimulatedRun, simulateRun } from '../../src/controller/simulation.ts';
 import { nemesisKinds } from '../../src/nemesis/spec.ts';
 import { plantedBugs } from '../../src/node/program/bugs.ts';
 import { isLong } from '../support/long.ts';
+import { specOf, type TestRequest } from '../support/spec.ts';
 
 /** For tests that only need a short run. */
 const briefMs = isLong ? 6000 : 3000;
 
 /** A simulated run of five nodes. A minute of it takes about two seconds. */
-function runInMemory({ seed, ...given }: Partial<GivenOptions> & { seed: number }): Promise<SimulatedRun> {
+function runInMemory({ seed, ...given }: Partial<TestRequest> & { seed: number }): Promise<SimulatedRun> {
   const timeLimitMs = isLong ? 30_000 : 15_000;
-  return simulateRun(
-    completeOptions({ backend: 'sim', rate: 50, nemeses: ['partition'], timeLimitMs, ...given }, seed),
-  );
+  return simulateRun(specOf({ backend: 'sim', rate: 50, nemeses: ['partition'], timeLimitMs, ...given }, seed));
 }
 
 const mixes = [
@@ -41,7 +39,7 @@ describe('a run in memory', () => {
   });
 
   it('reports a rule that was broken during the first election', async () => {
-    const options = completeOptions({ backend: 'sim', rate: 10, nemeses: [], timeLimitMs: 1000 }, 1);
+    const options = specOf({ backend: 'sim', rate: 10, nemeses: [], timeLimitMs: 1000 }, 1);
     const onBrokenRule: Cluster['onBrokenRule'] = (listener) =>
       listener({ rule: 'vote-majority', nodes: ['n1'], sentence: 'n1 leads' });
     const prepare = (cluster: Cluster): void => void Object.assign(cluster, { onBrokenRule });
@@ -50,7 +48,7 @@ describe('a run in memory', () => {
   });
 
   it('is invalid if the nodes crash before they have elected a leader', async () => {
-    const options = completeOptions({ backend: 'sim', rate: 10, nemeses: [], timeLimitMs: 1000 }, 1);
+    const options = specOf({ backend: 'sim', rate: 10, nemeses: [], timeLimitMs: 1000 }, 1);
     const prepare = (cluster: SimCluster): void => {
       cluster.clock.setTimer(20, () => ['n1', 'n2'].map((node) => cluster.crash(node)));
     };
@@ -109,7 +107,13 @@ describe('a run in memory', () => {
       let results: SimulatedRun['results'] | null = null;
       for (let seed = 1; seed <= 8 && results?.valid !== false; seed++) {
         // Frequent enough that snapshots are sent in such a short run.
-        ({ results } = await runInMemory({ seed, bug: name, workload, nemeses, snapshotEvery: 200 }));
+        ({ results } = await runInMemory({
+          seed,
+          bug: name,
+          workload,
+          nemeses,
+          systemOptions: { 'snapshot-every': '200' },
+        }));
       }
       expect(results?.valid, results?.summary).toBe(false);
       // The sentence names two operations, or one and the value that replaced it, or the node that broke a rule of Raft.

@@ -26,7 +26,7 @@ const whole: Shard = { number: 1, count: 1 };
 
 function test(name: string, change: Partial<PlannedTest> = {}): PlannedTest {
   const what = { system: 'redis', workload: 'register', nemesis: 'partition', nodes: 3, bug: null } as const;
-  return { ...what, name, backend: 'docker', timeLimitMs: 30_000, words: [], ...change };
+  return { ...what, name, backend: 'docker', timeLimitMs: 30_000, options: {}, ...change };
 }
 
 function ended({ test: { name }, place, runs }: Batch, invalid = 0): BatchRecord {

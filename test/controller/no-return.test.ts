@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { renewableRandom, seekableRandom } from '../../src/base/random.ts';
-import { completeOptions } from '../../src/controller/options.ts';
 import { wholeEnding } from '../../src/controller/script.ts';
 import { continuation, findNoReturn } from '../../src/controller/shrink/no-return.ts';
 import { type ScriptedRun, scripted } from '../../src/controller/shrink/smaller.ts';
@@ -8,6 +7,7 @@ import { simulateUnjudged } from '../../src/controller/simulation.ts';
 import { formatOperation } from '../../src/history/writer.ts';
 import type { PlannedFault } from '../../src/nemesis/plan.ts';
 import { isLong } from '../support/long.ts';
+import { requestOf, specOf } from '../support/spec.ts';
 
 /** A run of three nodes with one fault, in which clients write every 50 ms. */
 function runWith(fault: PlannedFault, options: { bug: string; workload: string; seed: number }): ScriptedRun {
@@ -19,7 +19,7 @@ function runWith(fault: PlannedFault, options: { bug: string; workload: string; 
     return { ...same, atNs: place * 50e6, random: random.fork(`${place}`).place() };
   });
   const sim = { backend: 'sim', nodeCount: 3, timeLimitMs: 1500, nemeses: [], ...given } as const;
-  return scripted(completeOptions(sim, seed), { faults: [fault], operations, ending: wholeEnding });
+  return scripted(specOf(sim, seed), { faults: [fault], operations, ending: wholeEnding });
 }
 
 const removal: PlannedFault = {
@@ -73,7 +73,7 @@ describe('a continuation', () => {
 });
 
 describe.runIf(isLong)('the point of no return', () => {
-  const request = { endMs: 1500, modules: { system: null, workload: null, nemeses: [] }, isOver: () => false };
+  const request = { endMs: 1500, code: requestOf({ backend: 'sim' }), isOver: () => false };
 
   it('is the time of the fault if the bug needs that fault, with any number of threads', async () => {
     const wanted = { ...request, run, failure: 'leader-completeness' };

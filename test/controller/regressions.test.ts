@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { completeOptions, type GivenOptions } from '../../src/controller/options.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import { isLong } from '../support/long.ts';
+import { specOf, type TestRequest } from '../support/spec.ts';
 
 /** Swarm runs that once revealed a bug, with a description of it. Bugs that can be tested without random runs are tested elsewhere. */
-const found: readonly (readonly [what: string, seed: number, given: GivenOptions])[] = [
+const found: readonly (readonly [what: string, seed: number, given: TestRequest])[] = [
   [
     'a node answered a change twice, and died of it, when the word of the leader was lost and the entry was not',
     77,
@@ -18,10 +18,8 @@ const found: readonly (readonly [what: string, seed: number, given: GivenOptions
       ],
       rate: 50,
       concurrency: { count: 20 },
-      electionTimeoutMs: [80, 160],
-      heartbeatIntervalMs: 20,
-      linkLatencyUs: [10, 50],
-      syncLatencyUs: [500, 30_000],
+      systemOptions: { 'election-timeout': '80ms..160ms', heartbeat: '20ms' },
+      latencyUs: { link: [10, 50], sync: [500, 30_000] },
     },
   ],
   [
@@ -34,11 +32,8 @@ const found: readonly (readonly [what: string, seed: number, given: GivenOptions
       timeLimitMs: 6000,
       rate: 400,
       concurrency: { count: 20 },
-      electionTimeoutMs: [80, 160],
-      heartbeatIntervalMs: 20,
-      snapshotEvery: 10,
-      linkLatencyUs: [50, 500],
-      syncLatencyUs: [500, 30_000],
+      systemOptions: { 'election-timeout': '80ms..160ms', heartbeat: '20ms', 'snapshot-every': '10' },
+      latencyUs: { link: [50, 500], sync: [500, 30_000] },
     },
   ],
   [
@@ -59,10 +54,8 @@ const found: readonly (readonly [what: string, seed: number, given: GivenOptions
       timeLimitMs: 6000,
       rate: 10,
       concurrency: { count: 12 },
-      heartbeatIntervalMs: 100,
-      snapshotEvery: 100,
-      linkLatencyUs: [50, 500],
-      syncLatencyUs: [1000, 10_000],
+      systemOptions: { heartbeat: '100ms', 'snapshot-every': '100' },
+      latencyUs: { link: [50, 500], sync: [1000, 10_000] },
     },
   ],
   [
@@ -90,7 +83,7 @@ const found: readonly (readonly [what: string, seed: number, given: GivenOptions
 ];
 
 it.runIf(isLong).each(found)('%s (seed %i)', async (_what, seed, given) => {
-  const { results } = await simulateRun(completeOptions(given, seed));
+  const { results } = await simulateRun(specOf(given, seed));
   expect(results.anomalies).toEqual([]);
   expect(results.valid, results.summary).toBe(true);
 });

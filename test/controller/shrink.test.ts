@@ -2,11 +2,10 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { judgeHistory } from '../../src/controller/judge-history.ts';
 import { judgeRun } from '../../src/controller/judge-run.ts';
-import { completeOptions } from '../../src/controller/options.ts';
 import { readOriginal } from '../../src/controller/replay.ts';
 import { readRunHistory } from '../../src/controller/run-folder.ts';
 import { type ScriptedOperation, wholeEnding } from '../../src/controller/script.ts';
-import { shrink } from '../../src/controller/shrink/shrink.ts';
+import { shrinkScript } from '../../src/controller/shrink/shrink.ts';
 import {
   runUpTo,
   scripted,
@@ -22,12 +21,11 @@ import type { Operation } from '../../src/history/operation.ts';
 import { formatOperation } from '../../src/history/writer.ts';
 import { planOf } from '../../src/nemesis/plan.ts';
 import { isLong } from '../support/long.ts';
+import { requestOf, specOf } from '../support/spec.ts';
 
 const storedRun = (name: string): string => join(import.meta.dirname, 'stored-runs', name);
-const quick = completeOptions(
-  { backend: 'sim', nodeCount: 3, nemeses: [], timeLimitMs: 1000, rate: 50, workload: 'lock' },
-  4,
-);
+const brief = { backend: 'sim', nodeCount: 3, nemeses: [], timeLimitMs: 1000, rate: 50, workload: 'lock' } as const;
+const quick = specOf(brief, 4);
 
 describe('a run turned into a script', () => {
   it('has the same operations, even if they depend on earlier ones', async () => {
@@ -41,7 +39,7 @@ describe('a run turned into a script', () => {
 
   it.each(['register', 'lock'])('has the same elections and results for %s, even with faults', async (workload) => {
     const nemeses = ['partition:shape=isolate-leader:every=election', 'partition:every=0.6:for=0.3'];
-    const options = { ...quick, workload, nemeses, timeLimitMs: 4000 };
+    const options = specOf({ ...brief, workload, nemeses, timeLimitMs: 4000 }, 4);
     const noted: ScriptedOperation[] = [];
     const original = await simulateUnjudged(options, { operationAsked: (operation) => void noted.push(operation) });
     const faults = planOf(original.operations);
@@ -56,7 +54,7 @@ describe('a run turned into a script', () => {
   it.each(['sessions', 'queue', 'lock', 'set'])(
     'invents no anomaly if operations of the workload %s are left out',
     async (workload) => {
-      const options = { ...quick, workload };
+      const options = specOf({ ...brief, workload }, 4);
       const noted: ScriptedOperation[] = [];
       await simulateUnjudged(options, { operationAsked: (operation) => void noted.push(operation) });
       const operations = noted.filter((_, place) => place % 3 !== 0);
@@ -198,17 +196,16 @@ describe('shrinking', () => {
     if (original === null) throw new Error('the stored run is not the same again');
     const request = {
       ...original,
-      modules: { system: null, workload: null, nemeses: [] },
-      hasPrograms: false,
+      code: requestOf({ backend: 'sim' }),
       isOver: () => false,
       progress: () => {},
     };
-    const { smallest, isMinimal } = await shrink(request);
+    const { smallest, isMinimal } = await shrinkScript(request);
     expect(isMinimal).toBe(true);
     expect(smallest?.size).toMatchObject({ faults: 1, nodes: 3 });
     expect(smallest?.size.operations).toBeLessThanOrEqual(10);
     const again = smallest === null ? null : await simulateRun(smallest.run);
     expect(again?.results.anomalies.map(({ kind }) => kind)).toContain('stale-read');
-    expect((await shrink({ ...request, threads: 1 })).smallest).toEqual(smallest);
+    expect((await shrinkScript({ ...request, threads: 1 })).smallest).toEqual(smallest);
   });
 });

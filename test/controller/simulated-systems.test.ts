@@ -1,21 +1,22 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { completeOptions, type GivenOptions, type LoadedSystem } from '../../src/controller/options.ts';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
-import { loadSystem } from '../../src/controller/user-module.ts';
+import type { LoadedSystem } from '../../src/controller/spec/user-module.ts';
+import { loadSystem } from '../../src/controller/spec/user-module.ts';
 import { simulatedSystem } from '../../src/simulator/nodejs/simulated-system.ts';
 import { run, withDirectory } from '../cli/command-line.ts';
 import { withProgramFiles } from '../support/hosted-world.ts';
 import { isLong } from '../support/long.ts';
+import { specOf, type TestRequest } from '../support/spec.ts';
 
 const root = join(import.meta.dirname, '../..');
 const example = join(root, 'examples/register.ts');
 const gossip = join(root, 'test/support/gossip.ts');
 const lastWriterWins = join(root, 'test/support/last-writer-wins.ts');
 
-function simulated(system: LoadedSystem, seed: number, given: Partial<GivenOptions> = {}) {
-  const options = completeOptions({ backend: 'sim', system, nodeCount: 3, timeLimitMs: 5000, ...given }, seed);
+function simulated(system: LoadedSystem, seed: number, given: Partial<TestRequest> = {}) {
+  const options = specOf({ backend: 'sim', system, nodeCount: 3, timeLimitMs: 5000, ...given }, seed);
   return simulateRun(options, { system: system.definition });
 }
 
@@ -87,7 +88,7 @@ it('sees that a restarted Node.js service serves again', async () => {
 
 it('finds stale reads in an unmodified Node.js service, in the same way again', async () => {
   const system = await loadSystem(gossip);
-  const given: Partial<GivenOptions> = { nemeses: ['partition:every=2:for=1.5'] };
+  const given: Partial<TestRequest> = { nemeses: ['partition:every=2:for=1.5'] };
   const found = await simulated(system, 1, given);
   expect(found.results.anomalies.map(({ kind }) => kind)).toContain('stale-read');
   expect((await simulated(system, 1, given)).historySha256).toBe(found.historySha256);
@@ -129,10 +130,7 @@ it.each([
   await withProgramFiles({ 'server.cjs': server }, async (folder) => {
     const { definition } = await loadSystem(gossip);
     const system = simulatedSystem({ ...definition, program: join(folder, 'server.cjs') }, null);
-    const options = completeOptions(
-      { backend: 'sim', system: { module: 'test', definition: system }, nodeCount: 3 },
-      1,
-    );
+    const options = specOf({ backend: 'sim', system: { module: 'test', definition: system }, nodeCount: 3 }, 1);
     const cluster = createSimulation(options, { system, traced: false });
     const crashes: unknown[] = [];
     cluster.onCrash((crash) => crashes.push(crash));

@@ -1,25 +1,28 @@
 import { expect, it } from 'vitest';
 import { present } from '../../src/base/assert.ts';
-import { drawOptions } from '../../src/controller/swarm/draw.ts';
 import { nemesisKinds } from '../../src/nemesis/spec.ts';
+import { raftSettings } from '../../src/node/options.ts';
 import { plantedBugs } from '../../src/node/program/bugs.ts';
 import { raft } from '../../src/node/raft.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
 import { stepKinds } from '../../src/system/observer.ts';
 import { workloadsOf } from '../../src/workload/workloads.ts';
 import { isLong } from '../support/long.ts';
+import { drawnSpecOf, nemesesIn } from '../support/spec.ts';
 
 const seeds = Array.from({ length: 300 }, (_, seed) => seed);
-const drawn = seeds.map((seed) => drawOptions({ backend: 'sim' }, seed));
+const drawn = seeds.map((seed) => drawnSpecOf({ backend: 'sim' }, seed));
 
 it('always gives the same options for a seed', () => {
-  expect(seeds.map((seed) => drawOptions({ backend: 'sim' }, seed))).toEqual(drawn);
+  expect(seeds.map((seed) => drawnSpecOf({ backend: 'sim' }, seed))).toEqual(drawn);
 });
 
 it('covers every size, workload and kind of fault, and every pair of faults', () => {
   expect(new Set(drawn.map(({ nodes }) => nodes.length))).toEqual(new Set([1, 2, 3, 4, 5, 7]));
-  expect(new Set(drawn.map(({ workload }) => workload))).toEqual(new Set(workloadsOf(raft).map(({ name }) => name)));
-  const mixes = drawn.map(({ nemeses }) => nemeses.map((spec) => spec.split(':')[0]));
+  expect(new Set(drawn.map(({ workload }) => workload.name))).toEqual(
+    new Set(workloadsOf(raft).map(({ name }) => name)),
+  );
+  const mixes = drawn.map(({ nemeses }) => nemeses.map(({ name }) => name));
   // Simulations cannot upgrade nodes.
   const kinds = nemesisKinds.filter(({ name }) => name !== 'upgrade');
   for (const { name: one } of kinds) {
@@ -42,13 +45,10 @@ it('draws only what a system of users has and promises to survive', () => {
     clients: { register: () => ({ read: async () => null, write: async () => undefined }) },
   });
   for (const seed of seeds.slice(0, 50)) {
-    const { timing, compaction, workload, nemeses } = drawOptions(
-      { backend: 'sim', system: { module: './store.ts', definition } },
-      seed,
-    );
-    expect({ timing, compaction }).toEqual({ timing: null, compaction: null });
-    expect(['register', 'session-guarantees']).toContain(workload);
-    expect(nemeses.filter((spec) => !/^(partition|kill:target=one):/.test(spec))).toEqual([]);
+    const options = drawnSpecOf({ backend: 'sim', system: { module: './store.ts', definition } }, seed);
+    expect([options.system.timing, options.system.options]).toEqual([null, {}]);
+    expect(['register', 'session-guarantees']).toContain(options.workload.name);
+    expect(nemesesIn(options).filter((spec) => !/^(partition|kill:target=one):/.test(spec))).toEqual([]);
   }
 });
 
@@ -58,56 +58,55 @@ it('makes runs with a single kind of fault longer than others', () => {
   const long = drawn.filter(({ timeLimitMs }) => timeLimitMs === 30_000);
   expect(long.length).toBeGreaterThan(drawn.length / 10);
   expect(long.length).toBeLessThan(drawn.length / 4);
-  expect(drawOptions({ backend: 'sim', timeLimitMs: 7000 }, 1).timeLimitMs).toBe(7000);
+  expect(drawnSpecOf({ backend: 'sim', timeLimitMs: 7000 }, 1).timeLimitMs).toBe(7000);
 });
 
 it('hits every new leader in about a quarter of the runs', () => {
-  const ofLeaders = drawn.filter(({ nemeses }) => nemeses.some((spec) => spec.endsWith(':every=election')));
+  const ofLeaders = drawn.map(nemesesIn).filter((nemeses) => nemeses.some((spec) => spec.endsWith(':every=election')));
   expect(ofLeaders.length).toBeGreaterThan(drawn.length / 6);
   expect(ofLeaders.length).toBeLessThan(drawn.length / 3);
-  expect(ofLeaders.every(({ nemeses: [first = ''] }) => /leader:every=election$/.test(first))).toBe(true);
+  expect(ofLeaders.every(([first = '']) => /leader:every=election$/.test(first))).toBe(true);
 });
 
 it('lets faults begin at each other step too, and causes such steps', () => {
   for (const step of stepKinds) {
-    const atStep = drawn.filter(({ nemeses }) => nemeses.some((spec) => spec.includes(`:every=${step}:`)));
+    const atStep = drawn.map(nemesesIn).filter((nemeses) => nemeses.some((spec) => spec.includes(`:every=${step}:`)));
     expect(atStep.length).toBeGreaterThan(2);
     expect(atStep.length).toBeLessThan(drawn.length / 10);
-    if (step === 'change')
-      expect(atStep.every(({ nemeses: [, other = ''] }) => other.startsWith('membership'))).toBe(true);
+    if (step === 'change') expect(atStep.every(([, other = '']) => other.startsWith('membership'))).toBe(true);
   }
 });
 
 it('chooses latencies and heartbeats that are short compared with elections', () => {
-  for (const { timing, world } of drawn) {
-    const { electionTimeoutMs, heartbeatIntervalMs } = present(timing, 'our own node has its time-outs');
+  for (const { system, latencyUs } of drawn) {
+    const { electionTimeoutMs, heartbeatIntervalMs } = present(system.timing, 'our own node has its time-outs');
     const [shortestMs, longestMs] = electionTimeoutMs;
-    expect(10 * (world?.linkLatencyUs[1] ?? 0)).toBeLessThanOrEqual(shortestMs * 1000);
+    expect(10 * (latencyUs?.link[1] ?? 0)).toBeLessThanOrEqual(shortestMs * 1000);
     expect(shortestMs).toBeGreaterThanOrEqual(3 * heartbeatIntervalMs);
     expect(longestMs).toBeGreaterThan(shortestMs);
   }
 });
 
 it('uses small limits in about half of the runs, but large enough for the load', () => {
-  const small = drawn.filter(({ limits }) => Object.keys(limits).length > 0);
+  const small = drawn.filter(({ system }) => system.options['limits'] !== 'none');
   expect(small.length).toBeGreaterThan(drawn.length / 3);
   expect(small.length).toBeLessThan((2 * drawn.length) / 3);
-  for (const { limits, rate, world } of small) {
-    const { maxEntriesPerMessage = 0, maxInflightMessages = 0 } = limits;
-    const roundTripS = (2 * (world?.linkLatencyUs[1] ?? 0)) / 1e6;
+  for (const { system, rate, latencyUs } of small) {
+    const { maxEntriesPerMessage = 0, maxInflightMessages = 0 } = raftSettings(system.options).limits;
+    const roundTripS = (2 * (latencyUs?.link[1] ?? 0)) / 1e6;
     expect(maxEntriesPerMessage * maxInflightMessages).toBeGreaterThan(rate * roundTripS);
   }
 });
 
 it('only chooses sizes that the given nemeses support', () => {
-  const ring = seeds.map((seed) => drawOptions({ backend: 'sim', nemeses: ['partition:shape=ring'] }, seed));
+  const ring = seeds.map((seed) => drawnSpecOf({ backend: 'sim', nemeses: ['partition:shape=ring'] }, seed));
   expect(new Set(ring.map(({ nodes }) => nodes.length))).toEqual(new Set([4, 5, 7]));
 });
 
 it('keeps the other options when one is given', () => {
   for (const seed of seeds.slice(0, 50)) {
-    const { rate, ...others } = drawOptions({ backend: 'sim' }, seed);
-    const given = drawOptions({ backend: 'sim', rate: rate + 1 }, seed);
+    const { rate, ...others } = drawnSpecOf({ backend: 'sim' }, seed);
+    const given = drawnSpecOf({ backend: 'sim', rate: rate + 1 }, seed);
     expect(given).toEqual({ ...others, rate: rate + 1 });
   }
 });
@@ -115,7 +114,9 @@ it('keeps the other options when one is given', () => {
 it.each(plantedBugs.filter((_, place) => isLong || place % 5 === 0))(
   'draws the faults that show $name in every other run',
   ({ name, nemeses }) => {
-    const own = seeds.filter((seed) => drawOptions({ backend: 'sim', bug: name }, seed).nemeses === nemeses);
+    const own = seeds.filter(
+      (seed) => nemesesIn(drawnSpecOf({ backend: 'sim', bug: name }, seed)).join() === nemeses.join(),
+    );
     expect(own.length).toBeGreaterThan(seeds.length / 3);
     expect(own.length).toBeLessThan((2 * seeds.length) / 3);
   },
@@ -129,9 +130,9 @@ it('draws options that a run accepts, for every size of a system with and withou
       const definition = { ...program, name: 'small', clients, dependencies, ...(survives && { survives }) };
       const system = { module: './small.ts', definition };
       for (const nodeCount of [1, 2, 3]) {
-        const drawn = Array.from({ length: 60 }, (_, seed) => drawOptions({ backend: 'sim', system, nodeCount }, seed));
+        const drawn = Array.from({ length: 60 }, (_, seed) => drawnSpecOf({ backend: 'sim', system, nodeCount }, seed));
         if (survives === undefined) continue;
-        const specs = drawn.flatMap(({ nemeses }) => nemeses).join(' ');
+        const specs = drawn.flatMap(nemesesIn).join(' ');
         for (const spec of survives.slice(1)) expect(specs).toContain(spec);
       }
     }
@@ -144,8 +145,9 @@ it('often loses responses of dependencies, unless the system says what it surviv
   const runsLosingResponses = (more: object) => {
     const definition = { ...program, name: 'small', clients, dependencies: { db: program, mail: program }, ...more };
     return seeds
-      .map((seed) => drawOptions({ backend: 'sim', system: { module: './small.ts', definition } }, seed))
-      .filter(({ nemeses }) => nemeses.some((spec) => spec.startsWith('network:fault=answers:nodes=db+mail'))).length;
+      .map((seed) => drawnSpecOf({ backend: 'sim', system: { module: './small.ts', definition } }, seed))
+      .filter((options) => nemesesIn(options).some((spec) => spec.startsWith('network:fault=answers:nodes=db+mail')))
+      .length;
   };
   expect(runsLosingResponses({})).toBeGreaterThan(seeds.length / 5);
   expect(runsLosingResponses({ survives: ['kill'] })).toBe(0);

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Interrupt } from '../../src/base/interrupt.ts';
 import { swarm } from '../../src/controller/swarm/swarm.ts';
 import type { SwarmRun } from '../../src/controller/swarm/worker.ts';
+import { requestOf } from '../support/spec.ts';
 
 /**
  * Runs a swarm with the fake worker, starting at seed 1. Returns the runs by seed (`runs`) and in the order in which they ended
@@ -15,7 +16,7 @@ async function runsOf(
   const runs: SwarmRun[] = [];
   let verified = 0;
   await swarm({
-    given: { backend: 'sim' },
+    given: requestOf({ backend: 'sim' }),
     firstSeed,
     ...limit,
     count,

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { loadSystem } from '../../src/controller/user-module.ts';
+import { loadSystem } from '../../src/controller/spec/user-module.ts';
 import type { ClusterPlan, PlannedNode } from '../../src/system/definition.ts';
 import { isRefused, type TestedNode } from '../../src/system/tested-node.ts';
 import { withDirectory, writeFiles } from '../cli/command-line.ts';

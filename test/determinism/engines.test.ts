@@ -1,23 +1,20 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { completeOptions } from '../../src/controller/options.ts';
-import { commandOf } from '../../src/controller/run-command.ts';
-import { drawOptions } from '../../src/controller/swarm/draw.ts';
+import { commandOf } from '../../src/controller/spec/command.ts';
 import { nemesisKinds } from '../../src/nemesis/spec.ts';
 import { runHere, withDirectory } from '../cli/command-line.ts';
 import { isLong } from '../support/long.ts';
 import { needsNode } from '../support/needs.ts';
+import { drawnSpecOf, specOf } from '../support/spec.ts';
 
 const program = join(import.meta.dirname, '../../dist/cli/program.js');
 const nemeses = nemesisKinds.map(({ name }) => `${name}:every=6:for=3`);
 const timeLimitMs = 15_000;
 /** Every fault at once, and a few as a swarm draws them. */
 const commands = [
-  ...['broadcast', 'register'].map((workload) =>
-    completeOptions({ backend: 'sim', workload, nemeses, timeLimitMs }, 11),
-  ),
-  ...[1, 2, 3, 4].map((seed) => drawOptions({ backend: 'sim', timeLimitMs: timeLimitMs / 2 }, seed)),
+  ...['broadcast', 'register'].map((workload) => specOf({ backend: 'sim', workload, nemeses, timeLimitMs }, 11)),
+  ...[1, 2, 3, 4].map((seed) => drawnSpecOf({ backend: 'sim', timeLimitMs: timeLimitMs / 2 }, seed)),
 ].map(commandOf);
 
 /** Runs the command lines that it is given in one process, for a first run costs as much as the next four. */

@@ -38,7 +38,7 @@ describe('nothing of the real world reaches a simulation', () => {
       'a function whose last bit may differ',
       /Math\.(?!(floor|ceil|round|trunc|min|max|abs|sqrt|imul|clz32|random)\b)|\*\*/,
     ],
-    ['a package that has not been looked at', /from '(?!node:|\.{1,2}\/|pure-rand\/)/],
+    ['a package that has not been looked at', /from '(?!node:|\.{1,2}\/|pure-rand\/|valibot')/],
     ['an order that depends on the language', /localeCompare|toLocale|Intl\./],
   ];
 

@@ -8,7 +8,9 @@ import { syncBuiltinESMExports } from 'node:module';
 import net from 'node:net';
 
 const dist = new URL('../../dist/', import.meta.url);
-const { completeOptions } = await import(new URL('controller/options.js', dist));
+const { resolveSpec } = await import(new URL('controller/spec/resolve.js', dist));
+const { loadCode } = await import(new URL('controller/spec/user-module.js', dist));
+const { parseNemesis } = await import(new URL('nemesis/spec.js', dist));
 const { simulateRun } = await import(new URL('controller/simulation.js', dist));
 
 /** The checkers, which come after a simulation, may ask how long they take. */
@@ -64,7 +66,8 @@ function plant(cluster, leak) {
 }
 
 for (const { seed, nemeses, timeLimitMs, leak } of JSON.parse(process.argv[2])) {
-  const options = completeOptions({ backend: 'sim', nemeses, timeLimitMs }, seed);
+  const code = await loadCode({ nemeses: nemeses.map(parseNemesis) });
+  const options = resolveSpec({ backend: 'sim', ...code, timeLimitMs }, seed);
   caught.clear();
   isDriven = true;
   const { historySha256 } = await simulateRun(options, {

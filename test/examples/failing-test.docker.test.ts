@@ -28,10 +28,10 @@ it.runIf(isLong && (await needsDocker()))('a test of vitest that fails on Redis 
     const project = userProject(folder, ['examples/redis.test.ts', 'systems/redis.ts']);
     const { status, printed } = await runVitest(project);
     const lines = [
-      String.raw`ChaosError: \d+ % of the acknowledged writes were lost \(\d+ of \d+\)\..*`,
-      String.raw`Key "k\d+": Element \d+ was acknowledged .*`,
-      String.raw`Faults meanwhile: partition n1 \| n2 n3 n4 n5`,
+      String.raw`ChaosError: \d+ % of the acknowledged writes were lost \(\d+ of \d+\)\..* Key "k\d+": Element \d+ was acknowledged .*`,
+      String.raw`Active faults: partition n1 \| n2 n3 n4 n5`,
       String.raw`Report: ${project}/runs/.*/report\.html`,
+      'Reproduce: .*',
       String.raw` . examples/redis\.test\.ts:\d+:\d+`,
     ];
     expect(printed).toMatch(new RegExp(lines.join('\n')));

@@ -1,18 +1,18 @@
 import { expect, it } from 'vitest';
 import { findLeader } from '../../src/cluster/status.ts';
-import { completeOptions } from '../../src/controller/options.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import { kindNamed } from '../../src/nemesis/spec.ts';
 import { raft } from '../../src/node/raft.ts';
 import type { SystemDefinition } from '../../src/system/definition.ts';
 import { untilBroadcast } from '../cluster/conformance-steps.ts';
+import { specOf } from '../support/spec.ts';
 import { withParts } from './with-parts.ts';
 
 const { status, administration, ...plain } = raft;
 
 /** Our own nodes, described as a system with fewer features. */
 async function started(system: SystemDefinition) {
-  const cluster = createSimulation(completeOptions({ backend: 'sim', nodeCount: 3 }, 4), { traced: false });
+  const cluster = createSimulation(specOf({ backend: 'sim', nodeCount: 3 }, 4), { traced: false });
   await cluster.drive(cluster.start());
   await cluster.drive(untilBroadcast(cluster, 'n1', 'before'));
   return { cluster, other: withParts(cluster, { system }) };
@@ -38,7 +38,7 @@ it.each([
   ['partition', { shape: 'isolate-one', groups: [['n2'], ['n1', 'n3', 'n4']] }, true],
   ['partition', { shape: 'bridge', groups: [['n3'], ['n2'], ['n1', 'n4']] }, false],
 ])('%s of %j, while the others depend on n3, leaves a majority: %s', (nemesis, target, leavesQuorum) => {
-  const cluster = createSimulation(completeOptions({ backend: 'sim', nodeCount: 4 }, 4), { traced: false });
+  const cluster = createSimulation(specOf({ backend: 'sim', nodeCount: 4 }, 4), { traced: false });
   const other = withParts(cluster, { system: { ...plain, dependencies: ['n3'] } });
   expect(kindNamed(nemesis).aim(target, other).leavesQuorum).toBe(leavesQuorum);
 });
@@ -64,7 +64,7 @@ it.each([
 ])('%s is refused before anything starts if the system has no %s', (nemesis, name) => {
   const definition = { ...plain, clients: { register: () => ({ read: async () => 1, write: async () => 1 }) } };
   const complete = (system: SystemDefinition) => () =>
-    completeOptions({ backend: 'docker', nemeses: [nemesis], system: { definition: system, module: './its.ts' } }, 1);
+    specOf({ backend: 'docker', nemeses: [nemesis], system: { definition: system, module: './its.ts' } }, 1);
   expect(complete(definition)).toThrow(
     `--system ./its.ts has no administration.${name}, which --nemesis ${nemesis} calls`,
   );

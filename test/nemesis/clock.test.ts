@@ -4,10 +4,10 @@ import { sleep } from '../../src/base/ports/clock.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import type { ClockFaults, Cluster } from '../../src/cluster/cluster.ts';
 import { nodeStatus } from '../../src/cluster/status.ts';
-import { completeOptions } from '../../src/controller/options.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import type { Fault } from '../../src/nemesis/nemesis.ts';
-import { createNemesis, kindNamed } from '../../src/nemesis/spec.ts';
+import { createNemesis, kindNamed, parseNemesis } from '../../src/nemesis/spec.ts';
+import { specOf } from '../support/spec.ts';
 import { withParts } from './with-parts.ts';
 
 type Change = Parameters<ClockFaults['set']>[1];
@@ -19,7 +19,7 @@ async function hurt(
   clocks?: ClockFaults,
   linkLatencyUs: readonly [number, number] = [50, 500],
 ): Promise<void> {
-  const options = completeOptions({ backend: 'sim', nodeCount: 1, nemeses: [], linkLatencyUs }, 4);
+  const options = specOf({ backend: 'sim', nodeCount: 1, nemeses: [], latencyUs: { link: linkLatencyUs } }, 4);
   const simulation = createSimulation(options, {
     traced: false,
   });
@@ -84,11 +84,11 @@ describe('a wrong clock', () => {
 it.each(['jump=0', 'jump=1ms', 'jump=99ms', 'rate=1', 'rate=1.04'])(
   'refuses %s, which is too small to be detected',
   (option) => {
-    const make = () => createNemesis(`clock:${option}`, { random: seededRandom(1), nodes: ['n1'] });
+    const make = () => createNemesis(parseNemesis(`clock:${option}`), { random: seededRandom(1), nodes: ['n1'] });
     expect(make).toThrow(UsageError);
   },
 );
 
 it.each(['jump=100ms', 'rate=1.05'])('takes %s', (option) => {
-  expect(createNemesis(`clock:${option}`, { random: seededRandom(1), nodes: ['n1'] }).name).toBe('clock');
+  expect(createNemesis(parseNemesis(`clock:${option}`), { random: seededRandom(1), nodes: ['n1'] }).name).toBe('clock');
 });

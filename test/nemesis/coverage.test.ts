@@ -1,20 +1,20 @@
 import { beforeAll, expect, it } from 'vitest';
 import { seededRandom } from '../../src/base/random.ts';
 import { findLeader } from '../../src/cluster/status.ts';
-import { completeOptions } from '../../src/controller/options.ts';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
 import { type FaultPorts, nemesisRounds } from '../../src/nemesis/rounds.ts';
-import { createNemesis } from '../../src/nemesis/spec.ts';
+import { createNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
 import { raft } from '../../src/node/raft.ts';
 import type { NodeStatus } from '../../src/system/definition.ts';
 import type { TestedNode } from '../../src/system/tested-node.ts';
 import { isLong } from '../support/long.ts';
+import { specOf } from '../support/spec.ts';
 import { withParts } from './with-parts.ts';
 
 it.each(isLong ? [1, 2, 3] : [1])(
   'a default run cuts off and kills the leader within the first two thirds (seed %i)',
   async (seed) => {
-    const { results } = await simulateRun(completeOptions({ backend: 'sim', rate: 10 }, seed));
+    const { results } = await simulateRun(specOf({ backend: 'sim', rate: 10 }, seed));
     for (const nemesis of ['partition', 'kill']) {
       const first = results.faults.find((fault) => fault.nemesis === nemesis);
       expect(first).toMatchObject({ effective: true, hit: [first?.leader] });
@@ -28,9 +28,7 @@ it.each(['kill:target=leader', 'partition:shape=isolate-leader'])(
   '%s:every=election hits each new leader',
   async (spec) => {
     const nemeses = [`${spec}:every=election:for=2`];
-    const { results } = await simulateRun(
-      completeOptions({ backend: 'sim', rate: 20, timeLimitMs: 10_000, nemeses }, 1),
-    );
+    const { results } = await simulateRun(specOf({ backend: 'sim', rate: 20, timeLimitMs: 10_000, nemeses }, 1));
     expect(results.valid).toBe(true);
     expect(results.faults.length).toBeGreaterThan(10);
     for (const [place, { hit, leader, startTime, stopTime }] of results.faults.entries()) {
@@ -42,11 +40,12 @@ it.each(['kill:target=leader', 'partition:shape=isolate-leader'])(
 );
 
 it('refuses a duration of zero for faults at elections', () => {
-  const create = () => createNemesis('kill:every=election:for=0', { random: seededRandom(1), nodes: ['n1'] });
+  const create = () =>
+    createNemesis(parseNemesis('kill:every=election:for=0'), { random: seededRandom(1), nodes: ['n1'] });
   expect(create).toThrow('a fault must last longer than 0');
 });
 
-const cluster = createSimulation(completeOptions({ backend: 'sim', nodeCount: 5 }, 1), { traced: false });
+const cluster = createSimulation(specOf({ backend: 'sim', nodeCount: 5 }, 1), { traced: false });
 
 beforeAll(() => cluster.drive(cluster.start()));
 
@@ -57,7 +56,7 @@ function withStatus(status?: (node: TestedNode) => Promise<NodeStatus>) {
 
 it('a nemesis hits every node once before it hits any twice', async () => {
   const leaderless = withStatus();
-  const nemesis = createNemesis('kill:target=one', { random: seededRandom(5), nodes: cluster.nodes });
+  const nemesis = createNemesis(parseNemesis('kill:target=one'), { random: seededRandom(5), nodes: cluster.nodes });
   const hit: string[] = [];
   for (let round = 0; round < 10; round++) {
     const { nodes } = (await cluster.drive(nemesis.choose(leaderless))).target;
@@ -70,7 +69,10 @@ it('a nemesis hits every node once before it hits any twice', async () => {
 it('every second fault on a majority spares the leader', async () => {
   let leader = 'n1';
   const system = withStatus(async ({ name }) => ({ leads: name === leader }));
-  const nemesis = createNemesis('kill:target=majority', { random: seededRandom(5), nodes: cluster.nodes });
+  const nemesis = createNemesis(parseNemesis('kill:target=majority'), {
+    random: seededRandom(5),
+    nodes: cluster.nodes,
+  });
   const isLeaderHit: boolean[] = [];
   for (let round = 0; round < 6; round++) {
     const nodes = (await cluster.drive(nemesis.choose(system))).target['nodes'] as string[];
@@ -83,7 +85,7 @@ it('every second fault on a majority spares the leader', async () => {
 
 it('a fault aimed at the leader hits another node if the leader is unknown, and says so', async () => {
   for (const spec of ['kill:target=leader', 'partition:shape=isolate-leader']) {
-    const nemesis = createNemesis(spec, { random: seededRandom(5), nodes: cluster.nodes });
+    const nemesis = createNemesis(parseNemesis(spec), { random: seededRandom(5), nodes: cluster.nodes });
     expect((await cluster.drive(nemesis.choose(withStatus(async () => ({ leads: false }))))).target).toMatchObject({
       note: 'no node says that it leads',
     });
@@ -106,7 +108,7 @@ it('if two nodes claim to lead, the one elected last counts', async () => {
 
 it('an isolated leader returns only after it was replaced, or after twice the time', async () => {
   const lasted = async (electedAfterMs: number): Promise<number> => {
-    const simulation = createSimulation(completeOptions({ backend: 'sim', nodeCount: 3 }, 1), { traced: false });
+    const simulation = createSimulation(specOf({ backend: 'sim', nodeCount: 3 }, 1), { traced: false });
     await simulation.drive(simulation.start());
     const beginNs = simulation.clock.nowNs();
     // Makes the nodes report a new leader late, like a system with slow elections.
@@ -119,7 +121,10 @@ it('an isolated leader returns only after it was replaced, or after twice the ti
     const times: number[] = [];
     const ports: FaultPorts = { cluster: slow, record: () => times.push(simulation.clock.nowNs()) };
     const random = seededRandom(1);
-    const nemesis = createNemesis('partition:shape=isolate-leader:every=4:for=2', { random, nodes: simulation.nodes });
+    const nemesis = createNemesis(parseNemesis('partition:shape=isolate-leader:every=4:for=2'), {
+      random,
+      nodes: simulation.nodes,
+    });
     const time = { random, beginNs, endNs: beginNs + 10e9, opens: false };
     await simulation.drive(nemesisRounds('partition-1', nemesis, ports, time).run());
     return ((times[2] ?? 0) - (times[1] ?? 0)) / 1e9;

@@ -1,14 +1,14 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { completeOptions } from '../../src/controller/options.ts';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
-import { preparedSystem } from '../../src/controller/user-module.ts';
+import { preparedSystem } from '../../src/controller/spec/user-module.ts';
 import type { SystemDefinition } from '../../src/system/definition.ts';
 import { TestedNode } from '../../src/system/tested-node.ts';
+import { specOf } from '../support/spec.ts';
 
 it('cuts the power of a single node before its first call to the disk, then before the second, and so on', async () => {
   const nemeses = ['power:target=all:call=1:every=3:for=1'];
-  const options = completeOptions({ backend: 'sim', nodeCount: 1, nemeses, timeLimitMs: 15_000 }, 5);
+  const options = specOf({ backend: 'sim', nodeCount: 1, nemeses, timeLimitMs: 15_000 }, 5);
   const { operations } = await simulateRun(options);
   const begun = operations.filter(({ type, f }) => type === 'invoke' && f === 'start-power');
   const calls = begun.map(({ value }) => (value as { target: { call: number } }).target.call);
@@ -26,7 +26,7 @@ describe('a simulated program that makes synchronous calls', () => {
       },
     };
     const system = await preparedSystem(store, store.name, null);
-    const options = completeOptions({ backend: 'sim', system, nemeses, timeLimitMs: 10_000, rate: 10 }, 1);
+    const options = specOf({ backend: 'sim', system, nemeses, timeLimitMs: 10_000, rate: 10 }, 1);
     return [options, { system: system.definition, traced: false }] as const;
   };
 

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { completeOptions } from '../../src/controller/options.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
-import { defineNemesis, type NemesisDefinition } from '../../src/nemesis/define-nemesis.ts';
-import { addNemesis } from '../../src/nemesis/spec.ts';
+import { loadCode } from '../../src/controller/spec/user-module.ts';
+import { defineNemesis, type NemesisDefinition, nemesisKindOf } from '../../src/nemesis/define-nemesis.ts';
+import { specOf } from '../support/spec.ts';
 
 interface Status {
   readonly boot: number;
@@ -26,9 +26,10 @@ const restarts: NemesisDefinition<number> = {
 };
 
 async function faultOf(definition: NemesisDefinition<number>, options = '') {
-  addNemesis('./its.ts', defineNemesis(definition));
+  const userNemeses = new Map([['./its.ts', nemesisKindOf(defineNemesis(definition))]]);
   const nemeses = [`./its.ts${options}:nodes=n2:at=1:for=3`];
-  const { results } = await simulateRun(completeOptions({ backend: 'sim', nemeses, timeLimitMs: 5000, rate: 10 }, 1));
+  const spec = specOf({ backend: 'sim', nemeses, userNemeses, timeLimitMs: 5000, rate: 10 }, 1);
+  const { results } = await simulateRun(spec, { userNemeses });
   return { results, fault: results.faults[0] };
 }
 
@@ -59,10 +60,12 @@ it('all nodes that it has stopped run again after the fault', async () => {
   expect(results.valid, results.summary).toBe(true);
 });
 
-it('refuses a definition without functions, and a name that is already used', () => {
+it('refuses a definition without functions, and a name that is already used', async () => {
   expect(() => defineNemesis({ name: 'x' } as NemesisDefinition)).toThrow('without inject, observe, hasEffect');
   expect(() => defineNemesis({ ...restarts, name: 'a b' })).toThrow('"a b"');
   const options = { times: { summary: 'how often', default: '2' } };
-  expect(() => addNemesis('./its.ts', { ...restarts, options })).toThrow('has the option times already');
-  expect(() => addNemesis('./another.ts', { ...restarts, name: 'kill' })).toThrow('another nemesis kill');
+  expect(() => nemesisKindOf({ ...restarts, options })).toThrow('has the option times already');
+  await expect(loadCode({ nemeses: [defineNemesis({ ...restarts, name: 'kill' })] })).rejects.toThrow(
+    'another nemesis kill',
+  );
 });

@@ -3,13 +3,13 @@ import { sleep } from '../../src/base/ports/clock.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { nodeStatus } from '../../src/cluster/status.ts';
-import { completeOptions } from '../../src/controller/options.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import type { Evidence } from '../../src/nemesis/nemesis.ts';
-import { createNemesis, kindNamed } from '../../src/nemesis/spec.ts';
+import { createNemesis, kindNamed, parseNemesis } from '../../src/nemesis/spec.ts';
 import { raft } from '../../src/node/raft.ts';
 import type { TestedNode } from '../../src/system/tested-node.ts';
 import { untilBroadcast, untilDelivered } from '../cluster/conformance-steps.ts';
+import { specOf } from '../support/spec.ts';
 
 /** Injects a fault on n1 of three nodes, and returns the evidence of its beginning and of its end. */
 async function hurt(fault: string, system = raft) {
@@ -52,12 +52,12 @@ it.each([
 
 it('a backup that lacks a message from before breaks a rule', async () => {
   const directories = raft.observer?.directories;
-  const backups = directories?.backups;
+  const backups = directories?.backups?.({});
   if (directories === undefined || backups === undefined) expect.unreachable();
   // The nodes say that they have one more message than they have.
   const position: typeof backups.position = async (node) =>
     (await backups.position(node)) + (node.host === node.name ? 1 : 0);
-  const observer = { ...raft.observer, directories: { ...directories, backups: { ...backups, position } } };
+  const observer = { ...raft.observer, directories: { ...directories, backups: () => ({ ...backups, position }) } };
   const { broken } = await hurt('backup', { ...raft, observer });
   expect(broken).toMatchObject([
     { rule: 'backup', sentence: expect.stringMatching(/ 4 were .* but message 4 is missing/) },
@@ -67,7 +67,7 @@ it('a backup that lacks a message from before breaks a rule', async () => {
 it('a first member can come late, and needs two others until then', async () => {
   const nemeses = ['directory:fault=late:nodes=n2:every=4:for=2'];
   const given = { backend: 'sim', nodeCount: 3, nemeses, timeLimitMs: 4000, rate: 20 } as const;
-  const { results, operations } = await simulateRun(completeOptions(given, 1));
+  const { results, operations } = await simulateRun(specOf(given, 1));
   const seen = operations
     .filter(({ f, type }) => f.endsWith('-directory') && type === 'info')
     .map(({ value }) => value);
@@ -77,12 +77,12 @@ it('a first member can come late, and needs two others until then', async () => 
     { evidence: [expect.anything(), 'n2: afterwards, start 1, process running'], effective: true },
   ]);
   const two = { random: seededRandom(1), nodes: ['n1', 'n2'] };
-  expect(() => createNemesis('directory:fault=late', two)).toThrow('2 nodes have no majority');
+  expect(() => createNemesis(parseNemesis('directory:fault=late'), two)).toThrow('2 nodes have no majority');
 });
 
 it('compares a backup only with the messages that a restarted original has applied again', async () => {
   const nodeWith = (...messages: string[]) => ({ get: async () => ({ messages }) }) as unknown as TestedNode;
-  const firstDifference = raft.observer?.directories?.backups?.firstDifference;
+  const firstDifference = raft.observer?.directories?.backups?.({})?.firstDifference;
   expect(await firstDifference?.(nodeWith('a'), nodeWith('a', 'b'), 2)).toBeNull();
   expect(await firstDifference?.(nodeWith('a', 'b'), nodeWith('a'), 2)).toBe(2);
 });

@@ -1,16 +1,16 @@
 import { expect, it } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import type { DiskFaults } from '../../src/cluster/cluster.ts';
-import { completeOptions } from '../../src/controller/options.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import type { Evidence } from '../../src/nemesis/nemesis.ts';
 import { kindNamed } from '../../src/nemesis/spec.ts';
 import { untilBroadcast } from '../cluster/conformance-steps.ts';
+import { specOf } from '../support/spec.ts';
 import { withParts } from './with-parts.ts';
 
 /** Injects a disk fault on n1 and returns the evidence at its end. */
 async function endOf(fault: string, disks: (real: DiskFaults) => DiskFaults = (real) => real): Promise<Evidence> {
-  const simulation = createSimulation(completeOptions({ backend: 'sim', nodeCount: 3 }, 4), { traced: false });
+  const simulation = createSimulation(specOf({ backend: 'sim', nodeCount: 3 }, 4), { traced: false });
   const cluster = withParts(simulation, { disks: disks(simulation.disks) });
   const { inject, heal } = kindNamed('disk').aim({ nodes: ['n1'], fault, delayMs: 50 }, cluster);
   const scenario = async (): Promise<Evidence> => {

@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../src/base/random.ts';
 import { failoverTrial } from '../../src/controller/failover-trial.ts';
-import { completeOptions } from '../../src/controller/options.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import { type FaultPorts, nemesisRounds, workingTimes } from '../../src/nemesis/rounds.ts';
-import { createNemesis } from '../../src/nemesis/spec.ts';
+import { createNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
+import { specOf } from '../support/spec.ts';
 
 /** The start and end of each fault in a run, in seconds. Clients are served again `servedAfterMs` after the start of the first fault. */
 async function faultsOf(servedAfterMs: number) {
-  const cluster = createSimulation(completeOptions({ backend: 'sim', nodeCount: 3 }, 1), { traced: false });
+  const cluster = createSimulation(specOf({ backend: 'sim', nodeCount: 3 }, 1), { traced: false });
   await cluster.drive(cluster.start());
   const { clock, nodes } = cluster;
   const beginNs = clock.nowNs();
@@ -30,7 +30,7 @@ async function faultsOf(servedAfterMs: number) {
   };
   const random = seededRandom(1);
   const nemeses = ['partition:nodes=n1:every=4:for=2', 'kill:nodes=n2:every=4:for=2'].map((spec) =>
-    createNemesis(spec, { random, nodes }),
+    createNemesis(parseNemesis(spec), { random, nodes }),
   );
   const schedules = nemeses.map(({ schedule }) => schedule);
   const times = workingTimes(schedules, beginNs, beginNs + 30e9, true);

@@ -4,12 +4,12 @@ import { seededRandom } from '../../src/base/random.ts';
 import type { MemberNames } from '../../src/cluster/membership.ts';
 import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { nodeStatus } from '../../src/cluster/status.ts';
-import { completeOptions } from '../../src/controller/options.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import type { Fault } from '../../src/nemesis/nemesis.ts';
-import { createNemesis, kindNamed } from '../../src/nemesis/spec.ts';
+import { createNemesis, kindNamed, parseNemesis } from '../../src/nemesis/spec.ts';
 import { between, until, untilBroadcast } from '../cluster/conformance-steps.ts';
 import { isLong } from '../support/long.ts';
+import { specOf } from '../support/spec.ts';
 
 const everybody = ['n1', 'n2', 'n3', 'n4', 'n5'];
 
@@ -21,7 +21,7 @@ function votingWith(voters: readonly string[], learners: readonly string[] = [])
 async function hurt(
   scenario: (fault: (...stages: MemberNames[]) => Fault, cluster: SimCluster) => Promise<void>,
 ): Promise<void> {
-  const cluster = createSimulation(completeOptions({ backend: 'sim', nodeCount: 5 }, 4), { traced: false });
+  const cluster = createSimulation(specOf({ backend: 'sim', nodeCount: 5 }, 4), { traced: false });
   const fault = (...stages: MemberNames[]): Fault => kindNamed('membership').aim({ shape: 'remove', stages }, cluster);
   const run = async (): Promise<void> => {
     await cluster.start();
@@ -116,15 +116,15 @@ describe('a membership change', () => {
 });
 
 it.each(['shape=none', 'target=all', 'target=n1'])('refuses %s', (option) => {
-  const make = () => createNemesis(`membership:${option}`, { random: seededRandom(1), nodes: everybody });
+  const make = () => createNemesis(parseNemesis(`membership:${option}`), { random: seededRandom(1), nodes: everybody });
   expect(make).toThrow(UsageError);
 });
 
 it('refuses a single node, and targets that do not fit the cluster', () =>
   hurt(async (_fault, cluster) => {
     const kind = kindNamed('membership');
-    expect(() => createNemesis('membership', { random: seededRandom(1), nodes: ['n1'] })).toThrow(
-      'cannot hurt a single node',
+    expect(() => createNemesis(parseNemesis('membership'), { random: seededRandom(1), nodes: ['n1'] })).toThrow(
+      'needs more than one node',
     );
     for (const stages of [undefined, [], [votingWith([])], [votingWith(['n9'])], [{ voters: ['n1'] }]]) {
       expect(() => kind.aim({ shape: 'remove', stages }, cluster)).toThrow(UsageError);

@@ -2,10 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import type { NetworkFaults } from '../../src/cluster/cluster.ts';
 import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
-import { completeOptions } from '../../src/controller/options.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import type { Fault } from '../../src/nemesis/nemesis.ts';
 import { kindNamed } from '../../src/nemesis/spec.ts';
+import { specOf } from '../support/spec.ts';
 import { withParts } from './with-parts.ts';
 
 const usual = { delayMs: 50, percent: 20, kilobytes: 32 };
@@ -15,7 +15,7 @@ async function hurt(
   scenario: (fault: Fault, cluster: SimCluster) => Promise<void>,
   network: (real: NetworkFaults) => NetworkFaults = (real) => real,
 ): Promise<void> {
-  const simulation = createSimulation(completeOptions({ backend: 'sim', nodeCount: 3 }, 4), { traced: false });
+  const simulation = createSimulation(specOf({ backend: 'sim', nodeCount: 3 }, 4), { traced: false });
   const cluster = withParts(simulation, { network: network(simulation.network) });
   await simulation.drive(simulation.start());
   const fault = kindNamed('network').aim({ nodes: ['n1'], ...usual, ...target }, cluster);

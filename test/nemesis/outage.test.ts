@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { completeOptions } from '../../src/controller/options.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import type { Evidence } from '../../src/nemesis/nemesis.ts';
 import { kindNamed } from '../../src/nemesis/spec.ts';
 import { untilAnswers } from '../cluster/conformance-steps.ts';
+import { specOf } from '../support/spec.ts';
 
 /** A simulated cluster of three nodes, with a function that creates faults. */
 async function hurt(scenario: (fault: (nemesis: string, ...nodes: string[]) => Hurt) => Promise<void>): Promise<void> {
-  const cluster = createSimulation(completeOptions({ backend: 'sim', nodeCount: 3 }, 4), { traced: false });
+  const cluster = createSimulation(specOf({ backend: 'sim', nodeCount: 3 }, 4), { traced: false });
   const fault = (nemesis: string, ...nodes: string[]): Hurt => {
     const { inject, heal } = kindNamed(nemesis).aim({ nodes, method: 'signal' }, cluster);
     return { inject: () => inject('fault'), heal: () => heal('fault') };

@@ -9,7 +9,7 @@ import {
   describe as inWords,
   type PartitionShape,
 } from '../../src/nemesis/faults/partition-shapes.ts';
-import { createNemesis } from '../../src/nemesis/spec.ts';
+import { createNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
 
 const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'];
 
@@ -70,7 +70,7 @@ it.each<[PartitionShape, readonly (readonly string[])[], readonly string[], Cutt
 it('first partitions machines if there are several, and refuses to if there is one', async () => {
   const random = seededRandom(1);
   const hosts = hostsOf(nodes, ['a', 'b']);
-  const nemesis = createNemesis('partition', { random, nodes, hosts });
+  const nemesis = createNemesis(parseNemesis('partition'), { random, nodes, hosts });
   const partitions = { joins: () => true };
   const cluster = { nodes, hosts, partitions, system: {} } as unknown as Cluster;
   expect((await nemesis.choose(cluster)).target).toEqual({
@@ -80,7 +80,7 @@ it('first partitions machines if there are several, and refuses to if there is o
       ['n2', 'n4'],
     ],
   });
-  expect(() => createNemesis('partition:shape=hosts', { random, nodes })).toThrow('one machine');
+  expect(() => createNemesis(parseNemesis('partition:shape=hosts'), { random, nodes })).toThrow('one machine');
 });
 
 it('lets every node of a ring reach a different majority', () => {

@@ -1,17 +1,17 @@
 import { expect, it } from 'vitest';
-import { completeOptions } from '../../src/controller/options.ts';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { type PlannedFault, plannedFaults, planOf } from '../../src/nemesis/plan.ts';
 import type { FaultPorts } from '../../src/nemesis/rounds.ts';
 import { nemesisKinds } from '../../src/nemesis/spec.ts';
 import { isLong } from '../support/long.ts';
+import { specOf } from '../support/spec.ts';
 
 const nemeses = nemesisKinds.map(({ name }) => `${name}:every=8:for=3`);
 const timeLimitMs = isLong ? 30_000 : 10_000;
 
 it('reads the faults with their targets and times from a history', async () => {
-  const options = completeOptions({ backend: 'sim', rate: 10, nemeses, timeLimitMs }, 5);
+  const options = specOf({ backend: 'sim', rate: 10, nemeses, timeLimitMs }, 5);
   const { operations, results } = await simulateRun(options);
   const plan = planOf(operations);
   expect(plan.map(({ nemesis }) => nemesis)).toEqual(results.faults.map(({ nemesis }) => nemesis));
@@ -20,7 +20,7 @@ it('reads the faults with their targets and times from a history', async () => {
 });
 
 it.runIf(isLong)('repeats the same faults on the same nodes at the same times', async () => {
-  const options = completeOptions({ backend: 'sim', nemeses, timeLimitMs }, 6);
+  const options = specOf({ backend: 'sim', nemeses, timeLimitMs }, 6);
   const plan = planOf((await simulateRun(options)).operations);
   const cluster = createSimulation(options, { traced: false });
   const recorded: Operation[] = [];

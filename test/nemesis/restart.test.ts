@@ -3,15 +3,15 @@ import { UsageError } from '../../src/base/errors.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { findLeader, nodeStatus } from '../../src/cluster/status.ts';
-import { completeOptions } from '../../src/controller/options.ts';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
-import { createNemesis, isInjectable, kindNamed } from '../../src/nemesis/spec.ts';
+import { createNemesis, isInjectable, kindNamed, parseNemesis } from '../../src/nemesis/spec.ts';
 import { untilBroadcast, untilDelivered } from '../cluster/conformance-steps.ts';
 import { isLong } from '../support/long.ts';
+import { specOf } from '../support/spec.ts';
 import { withParts } from './with-parts.ts';
 
 async function hurt(scenario: (cluster: SimCluster) => Promise<void>): Promise<void> {
-  const cluster = createSimulation(completeOptions({ backend: 'sim', nodeCount: 3 }, 4), { traced: false });
+  const cluster = createSimulation(specOf({ backend: 'sim', nodeCount: 3 }, 4), { traced: false });
   const run = async (): Promise<void> => {
     await cluster.start();
     await untilBroadcast(cluster, 'n1', 'before');
@@ -24,7 +24,7 @@ const restarting = (cluster: SimCluster, target: object) => kindNamed('restart')
 
 it('restarts the leader last, every second time at new addresses', () =>
   hurt(async (cluster) => {
-    const nemesis = createNemesis('restart', { random: seededRandom(1), nodes: cluster.nodes });
+    const nemesis = createNemesis(parseNemesis('restart'), { random: seededRandom(1), nodes: cluster.nodes });
     const targets = [(await nemesis.choose(cluster)).target, (await nemesis.choose(cluster)).target];
     expect(targets.map(({ addresses }) => addresses).sort()).toEqual(['new', 'same']);
     for (const { nodes } of targets) expect((nodes as string[]).at(-1)).toBe(await findLeader(cluster, 1000));
@@ -81,8 +81,11 @@ it('waits for a limited time for a node with another fault, and not at all for a
 it('refuses new addresses if the backend does not support them', () =>
   hurt(async (cluster) => {
     const fixed = withParts(cluster, { addresses: null });
-    expect([isInjectable('restart:addresses=new', fixed), isInjectable('restart', fixed)]).toEqual([false, true]);
-    const nemesis = createNemesis('restart', { random: seededRandom(1), nodes: cluster.nodes });
+    expect(['restart:addresses=new', 'restart'].map((spec) => isInjectable(parseNemesis(spec), fixed))).toEqual([
+      false,
+      true,
+    ]);
+    const nemesis = createNemesis(parseNemesis('restart'), { random: seededRandom(1), nodes: cluster.nodes });
     for (const _ of [1, 2]) expect((await nemesis.choose(fixed)).target).toMatchObject({ addresses: 'same' });
     expect(() => kindNamed('restart').aim({ nodes: ['n1'], addresses: 'new' }, fixed)).toThrow(UsageError);
   }));
@@ -96,7 +99,7 @@ it.runIf(isLong)('finds nodes that keep using old addresses, which normal restar
       timeLimitMs: 8000,
       rate: 10,
     } as const;
-    return (await simulateRun(completeOptions(options, 1))).results.valid;
+    return (await simulateRun(specOf(options, 1))).results.valid;
   };
   expect(await valid('restart:addresses=new')).toBe(false);
   expect(await valid('restart:addresses=same')).toBe(true);

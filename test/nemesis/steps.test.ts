@@ -3,19 +3,22 @@ import { cancellableSleep, sleep } from '../../src/base/ports/clock.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { findLeader } from '../../src/cluster/status.ts';
-import { completeOptions } from '../../src/controller/options.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import { type FaultPorts, nemesisRounds } from '../../src/nemesis/rounds.ts';
-import { createNemesis, kindNamed } from '../../src/nemesis/spec.ts';
+import { createNemesis, kindNamed, parseNemesis } from '../../src/nemesis/spec.ts';
 import { untilStep } from '../../src/nemesis/steps.ts';
 import { type StepKind, stepKinds, type TakenStep } from '../../src/system/observer.ts';
 import { callNode, untilBroadcast } from '../cluster/conformance-steps.ts';
+import { specOf } from '../support/spec.ts';
 import { withParts } from './with-parts.ts';
 
 it.each(stepKinds)('faults with every=%s hit the node that has just taken such a step', async (kind) => {
-  const cluster = createSimulation(completeOptions({ backend: 'sim', nodeCount: 3, snapshotEvery: 20 }, 3), {
-    traced: false,
-  });
+  const cluster = createSimulation(
+    specOf({ backend: 'sim', nodeCount: 3, systemOptions: { 'snapshot-every': '20' } }, 3),
+    {
+      traced: false,
+    },
+  );
   const { clock } = cluster;
   const steps: (TakenStep & { readonly atNs: number })[] = [];
   const faults: { readonly node: string; readonly atNs: number }[] = [];
@@ -27,7 +30,7 @@ it.each(stepKinds)('faults with every=%s hit the node that has just taken such a
   const hurt = (spec: string) => {
     const context = { random: seededRandom(1), nodes: cluster.nodes };
     const time = { beginNs: clock.nowNs(), endNs: clock.nowNs() + 8e9, opens: false, random: seededRandom(2) };
-    return nemesisRounds(spec, createNemesis(spec, context), { cluster, record }, time).run();
+    return nemesisRounds(spec, createNemesis(parseNemesis(spec), context), { cluster, record }, time).run();
   };
   const run = async () => {
     await cluster.start();
@@ -82,7 +85,7 @@ const causes: Readonly<Record<StepKind, (cluster: SimCluster) => Promise<unknown
 };
 
 it.each(stepKinds)('a step of the kind %s also shows in the statuses of nodes that are not watched', async (kind) => {
-  const options = completeOptions({ backend: 'sim', nodeCount: 3, snapshotEvery: 10 }, 5);
+  const options = specOf({ backend: 'sim', nodeCount: 3, systemOptions: { 'snapshot-every': '10' } }, 5);
   const cluster = createSimulation(options, { traced: false });
   const unwatched = withParts(cluster, { onStep: null });
   const run = async () => {

@@ -3,13 +3,13 @@ import { UsageError } from '../../src/base/errors.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { findLeader } from '../../src/cluster/status.ts';
-import { completeOptions } from '../../src/controller/options.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
-import { createNemesis, kindNamed } from '../../src/nemesis/spec.ts';
+import { createNemesis, kindNamed, parseNemesis } from '../../src/nemesis/spec.ts';
 import { untilBroadcast } from '../cluster/conformance-steps.ts';
+import { specOf } from '../support/spec.ts';
 
 async function hurt(scenario: (leader: string, others: string[], cluster: SimCluster) => Promise<void>): Promise<void> {
-  const cluster = createSimulation(completeOptions({ backend: 'sim', nodeCount: 3 }, 4), { traced: false });
+  const cluster = createSimulation(specOf({ backend: 'sim', nodeCount: 3 }, 4), { traced: false });
   const run = async (): Promise<void> => {
     await cluster.start();
     await untilBroadcast(cluster, 'n1', 'before');
@@ -52,7 +52,7 @@ it('has no effect if the new leader already leads or is dead', () =>
 
 it('never chooses the current leader', () =>
   hurt(async (leader, _others, cluster) => {
-    const nemesis = createNemesis('transfer:hops=20', { random: seededRandom(1), nodes: cluster.nodes });
+    const nemesis = createNemesis(parseNemesis('transfer:hops=20'), { random: seededRandom(1), nodes: cluster.nodes });
     const transferees = (await nemesis.choose(cluster)).target['nodes'] as string[];
     expect(transferees).toHaveLength(20);
     for (const [place, transferee] of transferees.entries())
@@ -60,10 +60,13 @@ it('never chooses the current leader', () =>
   }));
 
 it.each(['hops=0', 'hops=x'])('refuses %s', (option) => {
-  const make = () => createNemesis(`transfer:${option}`, { random: seededRandom(1), nodes: ['n1', 'n2'] });
+  const make = () =>
+    createNemesis(parseNemesis(`transfer:${option}`), { random: seededRandom(1), nodes: ['n1', 'n2'] });
   expect(make).toThrow(UsageError);
 });
 
 it('refuses a single node', () => {
-  expect(() => createNemesis('transfer', { random: seededRandom(1), nodes: ['n1'] })).toThrow('a single node');
+  expect(() => createNemesis(parseNemesis('transfer'), { random: seededRandom(1), nodes: ['n1'] })).toThrow(
+    'more than one node',
+  );
 });

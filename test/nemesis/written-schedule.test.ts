@@ -1,7 +1,10 @@
 import { expect, it } from 'vitest';
-import { completeOptions } from '../../src/controller/options.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
-import { defineSchedule, nemesesOf } from '../../src/nemesis/written-schedule.ts';
+import { formatNemesis } from '../../src/nemesis/spec.ts';
+import { defineSchedule, specsOfSchedule } from '../../src/nemesis/written-schedule.ts';
+import { specOf } from '../support/spec.ts';
+
+const nemesesOf = (faults: readonly unknown[], file: string) => specsOfSchedule(faults, file).map(formatNemesis);
 
 const schedule = defineSchedule([
   { nemesis: 'partition', shape: 'isolate-leader', at: 2, for: 3 },
@@ -19,7 +22,7 @@ it('a written schedule is a list of nemeses, as on a command line', () => {
 
 it('scheduled faults start on time, may overlap, and look for the leader when they start', async () => {
   const options = { backend: 'sim', nemeses: nemesesOf(schedule, 'its.ts'), timeLimitMs: 9000, rate: 10 } as const;
-  const { results } = await simulateRun(completeOptions(options, 1));
+  const { results } = await simulateRun(specOf(options, 1));
   expect(results.valid, results.summary).toBe(true);
   const [isolated, killed, deaf] = results.faults;
   expect(isolated).toMatchObject({ nemesis: 'partition', hit: [isolated?.leader], effective: true });
@@ -31,11 +34,11 @@ it('scheduled faults start on time, may overlap, and look for the leader when th
 });
 
 it.each([
-  [[1], 'fault 1 is no object'],
+  [[1], 'fault 1 is not an object'],
   [[{ at: 1, for: 1 }], 'has no "nemesis"'],
   [[{ nemesis: 'kill', at: 1 }], 'has no "for"'],
-  [[{ nemesis: 'kill', at: 1, for: 1, target: { leader: true } }], 'has the unreadable "target"'],
-  [[{ nemesis: 'kill', at: 1, for: 1, target: 'one,leader' }], 'has the unreadable "target"'],
+  [[{ nemesis: 'kill', at: 1, for: 1, target: { leader: true } }], 'has an invalid "target"'],
+  [[{ nemesis: 'kill', at: 1, for: 1, target: 'one,leader' }], 'has an invalid "target"'],
 ])('refuses %j', (faults, reason) => {
   expect(() => nemesesOf(faults, 'its.json')).toThrow(reason);
 });
@@ -49,5 +52,5 @@ it.each([
   ['partition:nodes=n1:shape=ring', 'shape=ring'],
   ['partition:nodes=n1+n2+n3+n4+n5', 'nodes=n1+n2+n3+n4+n5 with shape=halves'],
 ])('refuses %s', (spec, reason) => {
-  expect(() => completeOptions({ backend: 'sim', nemeses: [spec], timeLimitMs: 10_000 }, 1)).toThrow(reason);
+  expect(() => specOf({ backend: 'sim', nemeses: [spec], timeLimitMs: 10_000 }, 1)).toThrow(reason);
 });

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { completeOptions, type GivenOptions } from '../../src/controller/options.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
+import { specOf, type TestRequest } from '../support/spec.ts';
 
 interface Mistake {
   readonly name: string;
@@ -31,7 +31,7 @@ describe('a mistake that costs only availability is found in one run', () => {
       mistakes.find((mistake) => mistake.name === name),
       folder,
     );
-    const options = `--backend sim --seed 1 --time-limit 5 --rate 200 --link-latency 1ms..5ms --nemesis ${nemesis}`;
+    const options = `--backend sim --seed 1 --time-limit 5 --rate 200 --latency link=1ms..5ms --nemesis ${nemesis}`;
     const words = [join(dist, 'cli/main.js'), 'run', ...options.split(' '), '--runs-dir', join(folder, 'runs')];
     const { stdout, status } = spawnSync(process.execPath, words, { encoding: 'utf8' });
     expect(stdout).toContain(rule);
@@ -40,9 +40,9 @@ describe('a mistake that costs only availability is found in one run', () => {
 });
 
 describe('the library itself gives no call an error', () => {
-  const run = async (given: Partial<GivenOptions>) => {
-    const options = { backend: 'sim', timeLimitMs: 5000, rate: 200, linkLatencyUs: [1000, 5000], ...given } as const;
-    return await simulateRun(completeOptions(options, 1));
+  const run = async (given: Partial<TestRequest>) => {
+    const options = { backend: 'sim', timeLimitMs: 5000, rate: 200, ...given } as const;
+    return await simulateRun(specOf({ ...options, latencyUs: { link: [1000, 5000], ...given.latencyUs } }, 1));
   };
 
   it('during leadership transfers', async () => {
@@ -51,23 +51,23 @@ describe('the library itself gives no call an error', () => {
     expect(operations.filter(({ process, error }) => process !== 'nemesis' && error !== undefined)).toEqual([]);
   });
 
-  it.each<[string, Partial<GivenOptions>]>([
+  it.each<[string, Partial<TestRequest>]>([
     ['while leaders are removed', { nemeses: [removals] }],
     [
       'without cause, if leaders crash as they hand over',
       {
         nemeses: ['kill:target=leader:every=candidacy:for=0.05', 'transfer:hops=3:every=3:for=0.6'],
         timeLimitMs: 20_000,
-        linkLatencyUs: [100, 20_000],
+        latencyUs: { link: [100, 20_000] },
       },
     ],
     [
       'with the smallest log files',
-      { nemeses: ['kill:target=one:every=0.5:for=0.1'], limits: { segmentBytes: 1024 }, rate: 20 },
+      { nemeses: ['kill:target=one:every=0.5:for=0.1'], systemOptions: { limits: 'segmentBytes=1024' }, rate: 20 },
     ],
     [
       'or is blamed, if the disks are too slow for its timeouts',
-      { nemeses: [transfers], syncLatencyUs: [1000, 200_000] },
+      { nemeses: [transfers], latencyUs: { sync: [1000, 200_000] } },
     ],
   ])('%s', async (_, given) => {
     const { results } = await run(given);

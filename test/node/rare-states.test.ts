@@ -1,29 +1,28 @@
 import { expect, it } from 'vitest';
-import { completeOptions, type GivenOptions } from '../../src/controller/options.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import { allRareStates } from '../../src/node/rare-states.ts';
+import { specOf, type TestRequest } from '../support/spec.ts';
 
-const reachedBy = async (given: Partial<GivenOptions>) => {
-  const options = completeOptions({ backend: 'sim', nodeCount: 3, timeLimitMs: 3000, nemeses: [], ...given }, 1);
+const reachedBy = async (given: Partial<TestRequest>) => {
+  const options = specOf({ backend: 'sim', nodeCount: 3, timeLimitMs: 3000, nemeses: [], ...given }, 1);
   return (await simulateRun(options)).reachedStates;
 };
 
 it('are not reached without faults and small limits', async () => {
-  expect(await reachedBy({ snapshotEvery: null })).toEqual([]);
+  expect(await reachedBy({ systemOptions: { 'snapshot-every': 'never' } })).toEqual([]);
 });
 
 it('include a restart after a torn write', async () => {
   const nemeses = ['power:target=all:call=2:every=0.6:for=0.1'];
-  expect(await reachedBy({ nemeses, paddingBytes: 30_000, timeLimitMs: 20_000, rate: 30 })).toContain(
+  expect(await reachedBy({ nemeses, systemOptions: { padding: '30000' }, timeLimitMs: 20_000, rate: 30 })).toContain(
     'a node that dropped a torn write appends entries and restarts again',
   );
 });
 
 it('are reached with faults and small limits, and listed in order', async () => {
   const reached = await reachedBy({
-    limits: { segmentBytes: 2000, maxInflightMessages: 1 },
+    systemOptions: { limits: 'segmentBytes=2000,maxInflightMessages=1', 'snapshot-every': '10' },
     nemeses: ['kill:every=1:for=0.5'],
-    snapshotEvery: 10,
   });
   expect(reached).toEqual(allRareStates.filter((state) => reached.includes(state)));
   expect(reached).toEqual(

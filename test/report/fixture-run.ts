@@ -4,6 +4,7 @@ import type { FaultRecord, Results } from '../../src/checker/verdict.ts';
 import type { TestRecord } from '../../src/controller/run-folder.ts';
 import type { NewOperation, Operation } from '../../src/history/operation.ts';
 import type { RunData } from '../../src/report/input.ts';
+import { specOf } from '../support/spec.ts';
 
 /** Generated runs that resemble recorded ones and are always the same. */
 export const NODES = ['n1', 'n2', 'n3', 'n4', 'n5'];
@@ -120,33 +121,15 @@ function testRecord(): TestRecord {
     startedAt: '2026-03-01T10:15:00.000Z',
     command:
       'raft-chaos run --system raft --workload broadcast --nodes 5 --nemesis partition:every=10:for=5,kill,pause --time-limit 30 --rate 100 --seed 42',
-    options: {
-      backend: 'docker',
-      system: 'raft',
-      foreign: null,
-      nodes: NODES,
-      workload: 'broadcast',
-      workloadModule: null,
-      nemeses: ['partition:every=10:for=5', 'kill', 'pause'],
-      timeLimitMs: 30_000,
-      rate: 100,
-      concurrency: 10,
-      readers: 0,
-      opTimeoutMs: 5000,
-      recoveryTimeoutMs: 30_000,
-      seed: 42,
-      bug: null,
-      timing: { electionTimeoutMs: [300, 600], heartbeatIntervalMs: 75 },
-      application: 'memory',
-      paddingBytes: 0,
-      compaction: null,
-      limits: {},
-      engines: [],
-      clientAddresses: 'auto',
-      world: null,
-      watched: false,
-      script: null,
-    },
+    options: specOf(
+      {
+        backend: 'docker',
+        nemeses: ['partition:every=10:for=5', 'kill', 'pause'],
+        readers: { count: 0 },
+        systemOptions: { 'snapshot-every': 'never' },
+      },
+      42,
+    ),
     versions: { 'raft-chaos': '0.1.0', node: 'v20.20.0', docker: '27.3.1', kernel: '6.8.0' },
     cluster: {
       engine: 'docker',

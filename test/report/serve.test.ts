@@ -162,7 +162,11 @@ describe('a comparison', () => {
     const page = await body(`compare?run=${encodeURIComponent(valid)}&run=${encodeURIComponent(invalid)}`);
     const cells = [...page.matchAll(/<tr><th scope="row">(.*?)<\/th><td>(.*?)<\/td><td>(.*?)<\/td><\/tr>/gs)];
     const rows = Object.fromEntries(cells.map(([, name, a, b]) => [name, [a, b]]));
-    expect(rows).toMatchObject({ workload: ['broadcast', 'register'], seed: ['1', '2'], bug: ['–', 'stale-read'] });
+    expect(rows).toMatchObject({
+      'workload.name': ['broadcast', 'register'],
+      seed: ['1', '2'],
+      bug: ['–', 'stale-read'],
+    });
     expect(rows['nodes']).toBeUndefined();
     expect(rows['stale-read']?.[0]).toBe('0');
     expect(Number(rows['stale-read']?.[1])).toBeGreaterThan(0);

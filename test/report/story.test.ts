@@ -3,9 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Anomaly } from '../../src/checker/verdict.ts';
-import { completeOptions } from '../../src/controller/options.ts';
 import type { NoReturn } from '../../src/controller/shrink/no-return.ts';
-import { drawOptions } from '../../src/controller/swarm/draw.ts';
 import { clientPairs, type Pair } from '../../src/history/operation.ts';
 import { ClusterView } from '../../src/node/story/cluster-view.ts';
 import { RaftStory } from '../../src/node/story/raft-story.ts';
@@ -17,6 +15,7 @@ import { Storyteller } from '../../src/report/story/storyteller.ts';
 import type { Focus, StoryStep } from '../../src/system/story.ts';
 import { isLong } from '../support/long.ts';
 import { simulate } from '../support/simulate.ts';
+import { drawnSpecOf, specOf } from '../support/spec.ts';
 
 type Untimed<T extends TraceLine> = T extends TraceLine ? Omit<T, keyof TraceLine> : never;
 type Happening = readonly [ms: number, node: string, event: Untimed<TraceEvent>];
@@ -475,10 +474,7 @@ describe('of a simulated run', () => {
   afterAll(() => rmSync(runsDirectory, { recursive: true }));
 
   it.runIf(isLong).each(causes)('with the bug %s, seed %i, the story names the cause', async (bug, seed, cause) => {
-    const run = await simulate(
-      completeOptions({ backend: 'sim', bug, nodeCount: 3, timeLimitMs: 20_000 }, seed),
-      runsDirectory,
-    );
+    const run = await simulate(specOf({ backend: 'sim', bug, nodeCount: 3, timeLimitMs: 20_000 }, seed), runsDirectory);
     const story = await readStory(run.folder, run);
     expect(story?.steps.length).toBeLessThanOrEqual(mostSteps);
     const wrong = story?.steps.filter(({ isWrong }) => isWrong).map(({ words }) => words);
@@ -491,7 +487,7 @@ describe('of a simulated run', () => {
   it.each(isLong ? [...quick, ...slow] : quick)(
     'without a bug (seed %i, %i ms) nothing is said to be wrong',
     async (seed, timeLimitMs) => {
-      const run = await simulate(drawOptions({ backend: 'sim', timeLimitMs }, seed), runsDirectory);
+      const run = await simulate(drawnSpecOf({ backend: 'sim', timeLimitMs }, seed), runsDirectory);
       const pairs = clientPairs(run.operations);
       const operations = pairs.filter((_, at) => at % Math.ceil(pairs.length / 300) === 0);
       const cited = new Set(operations.map(({ invocation }) => invocation.index));

@@ -22,7 +22,7 @@ function mapOf(value: readonly unknown[]): string {
     { type: 'info', f: connectionsSeen, value },
   ];
   const operations = recorded.map((each, index) => ({ ...each, index, time: index, process: 'nemesis' as const }));
-  const options = { nodes: ['n1', 'n2', 'n3'], foreign: { dependencies: ['db'] }, timeLimitMs: 1000 };
+  const options = { nodes: ['n1', 'n2', 'n3'], system: { dependencies: ['db'] }, timeLimitMs: 1000 };
   const results = { faults: faultsOf(operations), anomalies: [] };
   const run = { test: { options }, operations, results } as unknown as RunData;
   const map = systemMap(run, buildTimeline(run));

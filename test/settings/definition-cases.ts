@@ -142,6 +142,21 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
     expect((await raft('')).json.checkers['protocol']?.valid).toBe(true);
     await expectRefused(probe('observer: { trace: {} }'), 'observer.trace');
   },
+  tuning: async ({ probe }) => {
+    const fields = `options: { bug: { summary: '', default: 'none' } },
+      environment: (_, { options }) => ({ GREETING: options.bug }),
+      tuning: {
+        defaults: { opTimeoutMs: 1000, recoveryTimeoutMs: 30000, clientsPerNode: 3 },
+        bugs: [{ name: 'rude', summary: '', workload: 'unique-ids', nemeses: [] }],
+      }`;
+    const outcome = await expectVerdict(probe(fields, '--bug rude --readers 0'), true);
+    expect(output(outcome, 'n1')).toContain('greeting rude');
+    expect(JSON.parse(outcome.file('test.json') ?? '').options).toMatchObject({
+      concurrency: 3,
+      opTimeoutMs: [1000, 1000],
+    });
+    await expectRefused(probe('tuning: { default: {} }'), 'tuning.default');
+  },
   promises: async ({ probe }) => {
     // An element appears 200 ms after its acknowledgement.
     const lagging = `clients: { set: (node) => ({

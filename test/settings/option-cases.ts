@@ -1,6 +1,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import type { Latencies } from '../../src/controller/spec/run-options.ts';
+import type { raftOptions } from '../../src/node/options.ts';
 import { run } from '../cli/command-line.ts';
 import { lockClean } from '../support/clean-lock.ts';
 import { type Case, expectRefused, expectVerdict, invocations, type Outcome, type Runner } from './scenario.ts';
@@ -38,9 +40,7 @@ const plain = ({ raft }: Runner) => expectVerdict(raft(''), true);
 /** One run that shows every option of the load. */
 const loaded = ({ raft }: Runner) =>
   expectVerdict(
-    raft(
-      '--nodes 2 --workload set --rate 80 --time-limit 3 --concurrency 3 --readers 2 --quiet-time 2 --discard-traces',
-    ),
+    raft('--nodes 2 --workload set --rate 80 --time-limit 3 --concurrency 3 --readers 2 --quiet-time 2'),
     true,
   );
 
@@ -48,7 +48,7 @@ const loaded = ({ raft }: Runner) =>
 const ofNode =
   (args: string, check: (outcome: Outcome, runner: Runner) => Promise<void> | void): Case =>
   async (runner) => {
-    await expectRefused(runner.probe('', args), args.replace(/ .*/, ''));
+    await expectRefused(runner.probe('', args), args.replace(/(?<!^--option) .*/, ''));
     await check(await runner.raft(args), runner);
   };
 
@@ -59,10 +59,11 @@ const ofSimulator = (args: string, check: (outcome: Outcome, runner: Runner) => 
 });
 
 /** A node misses entries, and gets them in batches whose size depends on that of the entries. */
-const catchingUp = '--limits maxBytesPerMessage=2000 --nemesis kill:nodes=n1:at=0.2:for=3 --time-limit 4';
+const catchingUp = '--option limits=maxBytesPerMessage=2000 --nemesis kill:nodes=n1:at=0.2:for=3 --time-limit 4';
 const batchSizes = (outcome: Outcome) =>
   trace(outcome).flatMap(({ entries }) => (typeof entries === 'number' ? [entries] : []));
 
+const isolatingLeaders = '--nemesis partition:shape=isolate-leader:every=3:for=2 --time-limit 6';
 const hanging = `environment: () => ({ HANG: 'later' })`;
 const failing = `environment: () => ({ PRINT: 'INVARIANT broken' })`;
 
@@ -125,54 +126,9 @@ export const optionCases: Readonly<Record<string, Case>> = {
     const outcome = await loaded(runner);
     expect(seconds(outcome, 'read') - seconds(outcome, 'recovery', 'info')).toBeGreaterThan(1.9);
   },
-  '--election-timeout': ofNode('--election-timeout 1.5..2', (outcome) => {
-    const waits = ['n1', 'n2', 'n3'].map((node) => {
-      const events = trace(outcome, [node]);
-      return (events.find(({ role }) => role === 'pre-candidate')?.time ?? Infinity) - (events[0]?.time ?? 0);
-    });
-    expect(Math.min(...waits)).toBeGreaterThan(1.4e9);
-  }),
-  '--heartbeat': ofNode('--heartbeat 10ms', async (outcome, runner) =>
-    expect(count(outcome, 'send')).toBeGreaterThan(1.5 * count(await plain(runner), 'send')),
-  ),
-  '--lease-clock-drift': ofNode('--lease-clock-drift 0.1 --workload unique-ids', async (_, { raft }) => {
-    // A leader with a lease serves reads without a round of messages.
-    const args = '--workload register --rate 200';
-    const [leased, other] = [await raft(`${args} --lease-clock-drift 0.1`), await raft(args)];
-    const perOperation = (outcome: Outcome) => count(outcome, 'send') / invocations(outcome).length;
-    expect(perOperation(leased)).toBeLessThan(0.85 * perOperation(other));
-  }),
-  '--snapshot-every': ofNode('--snapshot-every 10', async (outcome, runner) =>
-    expect([count(outcome, 'snapshot') > 0, count(await plain(runner), 'snapshot')]).toEqual([true, 0]),
-  ),
-  '--limits': ofNode(
-    '--limits maxEntriesPerMessage=1 --nemesis kill:nodes=n1:at=0.2:for=1.5',
-    async (outcome, { raft }) => {
-      expect(new Set(batchSizes(outcome))).toEqual(new Set([1]));
-      await expectRefused(raft('--limits maxSessions=1,maxSessions=2'), 'maxSessions is given twice');
-    },
-  ),
-  '--application': ofNode('--application disk', async (outcome, runner) => {
-    // Only this application opens sessions for its broadcasts.
-    const hasSessions = ({ file }: Outcome) => /"what":"[^"]*session/.test(file('nodes/n1/trace.jsonl') ?? '');
-    expect([hasSessions(outcome), hasSessions(await plain(runner))]).toEqual([true, false]);
-  }),
-  '--padding': ofNode(`--padding 100000 ${catchingUp}`, async (outcome, { raft }) =>
-    expect(Math.max(...batchSizes(outcome))).toBeLessThan(Math.max(...batchSizes(await raft(catchingUp))) / 2),
-  ),
-  '--thread': {
-    sim: ({ raft }) => expectRefused(raft('--thread'), '--thread'),
-    docker: async ({ raft }) => expect((await raft('--thread')).file('nodes/n1/stdout.log')).toContain('with a thread'),
-  },
-  '--link-latency': ofSimulator('--link-latency 10ms..11ms', (outcome) =>
-    expect(latencyMs(outcome)).toBeGreaterThan(20),
-  ),
-  '--sync-latency': ofSimulator('--sync-latency 30ms..31ms', (outcome) =>
-    expect(latencyMs(outcome)).toBeGreaterThan(15),
-  ),
-  '--read-latency': ofSimulator(`--read-latency 100ms..101ms ${catchingUp}`, async (outcome, { raft }) => {
-    const recoveredNs = (of: Outcome) => trace(of, ['n1']).findLast(({ event }) => event === 'recovered')?.time ?? 0;
-    expect(recoveredNs(outcome) - recoveredNs(await raft(catchingUp))).toBeGreaterThan(100e6);
+  '--latency': ofSimulator('--latency link=10ms..11ms,sync=30ms..31ms', async (outcome, { raft }) => {
+    expect(latencyMs(outcome)).toBeGreaterThan(20 + 30);
+    await expectRefused(raft('--latency lnik=1ms'), 'lnik');
   }),
   '--engines': {
     sim: ({ raft }) => expectRefused(raft('--engines unix:///a.sock'), '--engines'),
@@ -192,10 +148,7 @@ export const optionCases: Readonly<Record<string, Case>> = {
     expect(await target('--seed 2')).not.toEqual(await target('--seed 3'));
     expect(await target('--seed 2')).toEqual(await target('--seed 2 --rate 31'));
   },
-  '--bug': ofNode(
-    '--bug lost-ack --nemesis partition:shape=isolate-leader:every=3:for=2 --time-limit 6',
-    ({ status }) => expect(status).toBe(1),
-  ),
+  '--bug': ofNode(`--bug lost-ack ${isolatingLeaders}`, ({ status }) => expect(status).toBe(1)),
   '--seeds': {
     sim: async ({ probe }) => expect((await probe('', '--seeds 2')).json['made']).toBe(2),
     docker: async ({ probe }) => expect((await probe('', '--seeds 2')).json['runs']).toHaveLength(2),
@@ -213,10 +166,6 @@ export const optionCases: Readonly<Record<string, Case>> = {
     expect((await probe(failing, '--seeds 200 --shrink 0')).json['shrunk']).toBeNull();
     expect((await probe(failing, '--seeds 2 --shrink 5')).json['shrunk']).not.toBeNull();
   },
-  '--discard-traces': async (runner) => {
-    expect((await loaded(runner)).file('nodes/n1/trace.jsonl')).toBeNull();
-    expect((await plain(runner)).file('nodes/n1/trace.jsonl')).not.toBeNull();
-  },
   '--keep': {
     sim: async ({ raft }) => {
       await expectRefused(raft('--keep'), '--keep');
@@ -225,7 +174,7 @@ export const optionCases: Readonly<Record<string, Case>> = {
     docker: async ({ probe }) => {
       await lockClean();
       const { json } = await probe(failing, '--keep');
-      await run(['clean']);
+      await run(['doctor', 'clean']);
       expect(json['detached']).toHaveLength(1);
     },
   },
@@ -234,4 +183,58 @@ export const optionCases: Readonly<Record<string, Case>> = {
     expect(existsSync(join(runner.directory, 'runs/latest/results.json'))).toBe(true);
   },
   '--json': async (runner) => expect(JSON.parse((await plain(runner)).stdout)).toMatchObject({ status: 0 }),
+};
+
+/** The options of the built-in node. */
+export const raftOptionCases: Readonly<Record<keyof typeof raftOptions, Case>> = {
+  'election-timeout': ofNode('--option election-timeout=1.5..2', (outcome) => {
+    const waits = ['n1', 'n2', 'n3'].map((node) => {
+      const events = trace(outcome, [node]);
+      return (events.find(({ role }) => role === 'pre-candidate')?.time ?? Infinity) - (events[0]?.time ?? 0);
+    });
+    expect(Math.min(...waits)).toBeGreaterThan(1.4e9);
+  }),
+  heartbeat: ofNode('--option heartbeat=10ms', async (outcome, runner) =>
+    expect(count(outcome, 'send')).toBeGreaterThan(1.5 * count(await plain(runner), 'send')),
+  ),
+  'lease-clock-drift': ofNode('--option lease-clock-drift=0.1 --workload unique-ids', async (_, { raft }) => {
+    // A leader with a lease serves reads without a round of messages.
+    const args = '--workload register --rate 200';
+    const [leased, other] = [await raft(`${args} --option lease-clock-drift=0.1`), await raft(args)];
+    const perOperation = (outcome: Outcome) => count(outcome, 'send') / invocations(outcome).length;
+    expect(perOperation(leased)).toBeLessThan(0.85 * perOperation(other));
+  }),
+  'snapshot-every': ofNode('--option snapshot-every=10', async (outcome, runner) =>
+    expect([count(outcome, 'snapshot') > 0, count(await plain(runner), 'snapshot')]).toEqual([true, 0]),
+  ),
+  limits: ofNode(
+    '--option limits=maxEntriesPerMessage=1 --nemesis kill:nodes=n1:at=0.2:for=1.5',
+    async (outcome, { raft }) => {
+      expect(new Set(batchSizes(outcome))).toEqual(new Set([1]));
+      await expectRefused(raft('--option limits=maxSessions=1,maxSessions=2'), 'maxSessions is given twice');
+    },
+  ),
+  application: ofNode('--option application=disk', async (outcome, runner) => {
+    // Only this application opens sessions for its broadcasts.
+    const hasSessions = ({ file }: Outcome) => /"what":"[^"]*session/.test(file('nodes/n1/trace.jsonl') ?? '');
+    expect([hasSessions(outcome), hasSessions(await plain(runner))]).toEqual([true, false]);
+  }),
+  padding: ofNode(`--option padding=100000 ${catchingUp}`, async (outcome, { raft }) =>
+    expect(Math.max(...batchSizes(outcome))).toBeLessThan(Math.max(...batchSizes(await raft(catchingUp))) / 2),
+  ),
+  thread: {
+    sim: ({ raft }) => expectRefused(raft('--option thread=true'), 'thread=true'),
+    docker: async ({ raft }) =>
+      expect((await raft('--option thread=true')).file('nodes/n1/stdout.log')).toContain('with a thread'),
+  },
+  bug: ofNode(`--option bug=lost-ack ${isolatingLeaders}`, ({ status }) => expect(status).toBe(1)),
+};
+
+export const latencyCases: Readonly<Record<keyof Latencies, Case>> = {
+  link: ofSimulator('--latency link=10ms..11ms', (outcome) => expect(latencyMs(outcome)).toBeGreaterThan(20)),
+  sync: ofSimulator('--latency sync=30ms..31ms', (outcome) => expect(latencyMs(outcome)).toBeGreaterThan(15)),
+  read: ofSimulator(`--latency read=100ms..101ms ${catchingUp}`, async (outcome, { raft }) => {
+    const recoveredNs = (of: Outcome) => trace(of, ['n1']).findLast(({ event }) => event === 'recovered')?.time ?? 0;
+    expect(recoveredNs(outcome) - recoveredNs(await raft(catchingUp))).toBeGreaterThan(100e6);
+  }),
 };

@@ -2,7 +2,7 @@ import { describe } from 'vitest';
 import { isLong } from '../support/long.ts';
 import { needsDocker } from '../support/needs.ts';
 import { administrationCases, definitionCases, dependencyCases, readyCases } from './definition-cases.ts';
-import { optionCases } from './option-cases.ts';
+import { latencyCases, optionCases, raftOptionCases } from './option-cases.ts';
 import { describeSettings } from './scenario.ts';
 
 /** These share one run, so they fit into the short form. */
@@ -15,6 +15,8 @@ describe.skipIf(!(await needsDocker()))('settings', () => {
     administration: administrationCases,
     dependency: dependencyCases,
     option: optionCases,
+    latency: latencyCases,
+    'option of raft': raftOptionCases,
   };
   describeSettings('docker', tables, isLong ? undefined : quick.map((name) => `definition ${name}`));
 });

@@ -2,7 +2,7 @@ import { Command } from 'commander';
 import { expect, it } from 'vitest';
 import { configure } from '../../src/cli/commands/run.ts';
 import { administrationCases, definitionCases, dependencyCases, readyCases } from './definition-cases.ts';
-import { optionCases } from './option-cases.ts';
+import { latencyCases, optionCases, raftOptionCases } from './option-cases.ts';
 import { describeSettings } from './scenario.ts';
 
 it('has a case for every option of `raft-chaos run`', () => {
@@ -17,4 +17,6 @@ describeSettings('sim', {
   administration: administrationCases,
   dependency: dependencyCases,
   option: optionCases,
+  latency: latencyCases,
+  'option of raft': raftOptionCases,
 });

@@ -1,13 +1,20 @@
 import { expect, it } from 'vitest';
-import { askedWorkload } from '../../src/cli/run-options.ts';
-import { completeOptions } from '../../src/controller/options.ts';
-import { commandOf } from '../../src/controller/run-command.ts';
+import { parseOption } from '../../src/base/options.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
+import { commandOf } from '../../src/controller/spec/command.ts';
+import { codeOptions } from '../../src/controller/spec/run-options.ts';
+import { loadWorkload } from '../../src/controller/spec/user-module.ts';
 import type { ListOperation } from '../../src/system/typed-clients.ts';
+import { specOf } from '../support/spec.ts';
+
+async function specWith(text: string) {
+  const workload = await loadWorkload(parseOption('--workload', codeOptions.workload.type, text));
+  const given = { backend: 'sim', nodeCount: 1, nemeses: [], timeLimitMs: 500 } as const;
+  return specOf({ ...given, readers: { count: 0 }, workload }, 1);
+}
 
 async function invocationsOf(workload: string) {
-  const given = { backend: 'sim', nodeCount: 1, nemeses: [], timeLimitMs: 500 } as const;
-  const options = completeOptions({ ...given, readers: { count: 0 }, ...(await askedWorkload(workload)) }, 1);
+  const options = await specWith(workload);
   expect(commandOf(options)).toContain(`--workload ${workload} `);
   const { operations } = await simulateRun(options);
   const load = operations.slice(
@@ -33,10 +40,10 @@ it('replaces an independent key after so many operations', async () => {
 
 it.each([
   ['append:kyes=2', 'it has no option kyes'],
-  ['append:keys', 'keys must be a whole number'],
+  ['append:keys', 'expected NAME=VALUE'],
   ['append:keys=0', 'keys must be a whole number'],
   ['append:keys=1.5', 'keys must be a whole number'],
   ['queue:keys=2', 'it has no option keys'],
 ])('refuses --workload %s', async (asked, problem) => {
-  await expect(askedWorkload(asked)).rejects.toThrow(problem);
+  await expect(specWith(asked)).rejects.toThrow(problem);
 });

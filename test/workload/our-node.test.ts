@@ -1,14 +1,12 @@
 import { expect, it } from 'vitest';
-import { completeOptions, type GivenOptions } from '../../src/controller/options.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import { workloads } from '../../src/workload/workloads.ts';
 import { isLong } from '../support/long.ts';
+import { specOf, type TestRequest } from '../support/spec.ts';
 
 /** Runs a workload in a simulation with five nodes, and with faults from the first second. */
-async function judged(given: Partial<GivenOptions>, seed: number) {
-  const { results } = await simulateRun(
-    completeOptions({ backend: 'sim', timeLimitMs: isLong ? 6000 : 2000, ...given }, seed),
-  );
+async function judged(given: Partial<TestRequest>, seed: number) {
+  const { results } = await simulateRun(specOf({ backend: 'sim', timeLimitMs: isLong ? 6000 : 2000, ...given }, seed));
   return results;
 }
 

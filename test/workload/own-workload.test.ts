@@ -2,11 +2,12 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { completeOptions, type GivenOptions } from '../../src/controller/options.ts';
-import { commandOf } from '../../src/controller/run-command.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
-import { loadWorkload } from '../../src/controller/user-module.ts';
-import { addWorkload, workloadOf, workloads } from '../../src/workload/workloads.ts';
+import { commandOf } from '../../src/controller/spec/command.ts';
+import { workloadOf } from '../../src/controller/spec/definitions.ts';
+import { type LoadedWorkload, loadWorkload } from '../../src/controller/spec/user-module.ts';
+import { workloadNamed } from '../../src/workload/workloads.ts';
+import { specOf, type TestRequest } from '../support/spec.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-workload-'));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -17,31 +18,35 @@ function written(name: string, text: string): string {
   return path;
 }
 
-async function judged(given: Partial<GivenOptions>) {
-  const options = completeOptions({ backend: 'sim', timeLimitMs: 6000, ...given }, 1);
-  return (await simulateRun(options)).results;
+const load = (workload: string | LoadedWorkload['definition']) => loadWorkload({ workload, options: {} });
+
+async function judged(given: Partial<TestRequest> & { workload: LoadedWorkload }) {
+  const options = specOf({ backend: 'sim', timeLimitMs: 6000, ...given }, 1);
+  return (await simulateRun(options, { workload: given.workload.definition })).results;
 }
 
 describe('the example of docs/workloads.md', () => {
   const text = readFileSync(join(import.meta.dirname, '../../docs/workloads.md'), 'utf8');
   const [example = ''] = /(?<=```ts\n)import .*?(?=```)/s.exec(text) ?? [];
   const path = join(folder, 'visitors.ts');
+  let workload: LoadedWorkload;
   beforeAll(async () => {
-    await expect(loadWorkload(written('visitors.ts', example))).resolves.toBe('visitors');
+    workload = await load(written('visitors.ts', example));
+    expect(workload.definition.name).toBe('visitors');
   });
 
   it('accepts our own node', async () => {
-    const { valid, summary } = await judged({ workload: 'visitors', workloadModule: path });
+    const { valid, summary } = await judged({ workload });
     expect(valid, summary).toBe(true);
   });
 
   it('finds a planted bug', async () => {
-    const { anomalies } = await judged({ workload: 'visitors', workloadModule: path, bug: 'lost-update' });
+    const { anomalies } = await judged({ workload, bug: 'lost-update' });
     expect(anomalies[0]?.kind).toBe('non-monotonic-read');
   });
 
   it('is named by its module in the command that repeats the run', () => {
-    const options = completeOptions({ backend: 'sim', workload: 'visitors', workloadModule: path }, 1);
+    const options = specOf({ backend: 'sim', workload }, 1);
     expect(commandOf(options)).toContain(`--workload ${path}`);
   });
 });
@@ -57,15 +62,16 @@ it.each([
   ['export default { nmae: "mine" };', /name is missing; .*; there is no nmae/],
   ['import "nothing-like-this";', /cannot be loaded/],
 ])('the module %j is refused with what is wrong', async (text, wrong) => {
-  await expect(loadWorkload(written(`wrong-${++modules}.ts`, text))).rejects.toThrow(wrong);
+  await expect(load(written(`wrong-${++modules}.ts`, text))).rejects.toThrow(wrong);
 });
 
-it('a workload cannot have the name of another', () => {
-  expect(() => addWorkload({ ...workloads[0], summary: 'mine' } as (typeof workloads)[0])).toThrow(/already/);
+it('a workload cannot have the name of another', async () => {
+  await expect(load({ ...workloadNamed('broadcast'), summary: 'mine' })).rejects.toThrow(/already/);
 });
 
 it('the module of a stored run is not loaded unless the user names it', () => {
-  expect(() => workloadOf({ workload: 'unheard-of', workloadModule: './theirs.ts' })).toThrow(/user-defined/);
+  const workload = { name: 'unheard-of', module: './theirs.ts', options: {} };
+  expect(() => workloadOf({ ...specOf({ backend: 'sim' }, 1), workload }, {})).toThrow(/user-defined/);
 });
 
 it.each([
@@ -78,8 +84,7 @@ it.each([
     /the workload my-bad-one failed: .*no idea/,
   ],
 ] as const)('a workload that %s ends the run, and says why', async (_what, next, message) => {
-  const [first] = workloads;
   const start = () => ({ next, probe: () => ({ f: 'broadcast', value: 'x' }) });
-  addWorkload({ ...(first as (typeof workloads)[0]), name: 'my-bad-one', client: 'broadcast', start });
-  await expect(judged({ workload: 'my-bad-one' })).rejects.toThrow(message);
+  const workload = await load({ ...workloadNamed('broadcast'), name: 'my-bad-one', client: 'broadcast', start });
+  await expect(judged({ workload })).rejects.toThrow(message);
 });

@@ -1,8 +1,14 @@
 import { asChaosError } from '../errors.ts';
-import type { SubprocessRequest, SubprocessResponse } from './subprocess.ts';
+import { Interrupt } from '../interrupt.ts';
+import type { SubprocessRequest, SubprocessResponse, TaskContext } from './subprocess.ts';
 import { startWatchdog } from './watchdog.ts';
 
-type Handler = (task: unknown, onProgress: (line: string) => void) => Promise<unknown>;
+type Handler = (task: unknown, context: TaskContext<unknown>) => Promise<unknown>;
+
+const context: TaskContext<unknown> = {
+  interrupt: new Interrupt(),
+  emit: (event) => respond({ kind: 'progress', event }),
+};
 
 const respond = (response: SubprocessResponse): void => void process.send?.(response, undefined, {}, () => undefined);
 
@@ -15,13 +21,14 @@ process.on('uncaughtExceptionMonitor', (error) => {
   if (process.listenerCount('uncaughtException') === 0) fail(error);
 });
 process.on('disconnect', () => process.exit());
-process.on('message', async ({ module, task }: SubprocessRequest) => {
+process.on('message', async (request: SubprocessRequest) => {
+  if (request.kind !== 'call') return request.kind === 'stop' ? context.interrupt.request() : context.interrupt.force();
   // The channel must not keep the process alive, or a task that waits for nothing would hang.
   process.channel?.unref();
   try {
     startWatchdog(4);
-    const { default: handle } = (await import(module)) as { readonly default: Handler };
-    respond({ kind: 'result', value: await handle(task, (line) => respond({ kind: 'progress', line })) });
+    const { default: handle } = (await import(request.module)) as { readonly default: Handler };
+    respond({ kind: 'result', value: await handle(request.task, context) });
   } catch (thrown) {
     fail(thrown);
   }

@@ -1,18 +1,24 @@
 import { type ChildProcess, type ForkOptions, fork } from 'node:child_process';
 import type { Duplex } from 'node:stream';
 import { AbortedError, ChaosError, UsageError } from '../errors.ts';
+import type { Interrupt } from '../interrupt.ts';
 import { builtModule } from '../real/built-module.ts';
 
-export interface SubprocessRequest {
-  readonly module: string;
-  readonly task: unknown;
+export type SubprocessRequest =
+  | { readonly kind: 'call'; readonly module: string; readonly task: unknown }
+  | { readonly kind: 'stop' | 'force' };
+
+/** Connects a task with its caller, who may be in another process. */
+export interface TaskContext<Event> {
+  readonly interrupt: Interrupt;
+  readonly emit: (event: Event) => void;
 }
 
 type ErrorFields = Pick<ChaosError, 'code' | 'message' | 'remedy'>;
 
 export type SubprocessResponse =
   | { readonly kind: 'result'; readonly value: unknown }
-  | { readonly kind: 'progress'; readonly line: string }
+  | { readonly kind: 'progress'; readonly event: unknown }
   | ({ readonly kind: 'error'; readonly name: string } & ErrorFields);
 
 const errorClasses: Readonly<Record<string, typeof ChaosError>> = { AbortedError, UsageError };
@@ -24,11 +30,12 @@ export class Subprocess {
   readonly #ended: Promise<void>;
   #rejectCall: (error: ChaosError) => void = () => undefined;
 
-  constructor(options: Pick<ForkOptions, 'detached' | 'execArgv'>) {
+  constructor(options: Pick<ForkOptions, 'cwd' | 'detached' | 'execArgv' | 'silent'>) {
+    const stdio = options.silent ? 'ignore' : 'inherit';
     this.child = fork(new URL('./subprocess-main.js', builtModule(import.meta.url)), {
       ...options,
       serialization: 'advanced',
-      stdio: ['inherit', 'inherit', 'inherit', 'ipc', 'pipe'],
+      stdio: [stdio, stdio, stdio, 'ipc', 'pipe'],
     });
     let report = '';
     this.#watchdog = (this.child.stdio[4] as Duplex).setEncoding('utf8').on('error', () => undefined);
@@ -44,19 +51,27 @@ export class Subprocess {
   }
 
   /**
-   * Calls the default export of `module` with `task` and a function that passes lines to `onProgress`. Only one call may be pending. Rejects with the
+   * Calls the default export of `module` with `task` and a counterpart of `context`. Only one call may be pending. Rejects with the
    * ChaosError that it throws, or with an AbortedError if the process ends.
    */
-  call<Result>(module: URL, task: unknown, onProgress?: (line: string) => void): Promise<Result> {
-    return new Promise((resolve, reject) => {
+  call<Result, Event = never>(module: URL, task: unknown, context?: TaskContext<Event>): Promise<Result> {
+    const send = (request: SubprocessRequest): void => void this.child.send(request, () => undefined);
+    const stop = (kind: 'stop' | 'force') => () => {
+      send({ kind });
+      this.abortIfBlocked();
+    };
+    const unsubscribe = [context?.interrupt.onRequest(stop('stop')), context?.interrupt.onForce(stop('force'))];
+    return new Promise<Result>((resolve, reject) => {
       this.#rejectCall = reject;
       this.child.removeAllListeners('message').on('message', (response: SubprocessResponse) => {
-        if (response.kind === 'progress') onProgress?.(response.line);
+        if (response.kind === 'progress') context?.emit(response.event as Event);
         if (response.kind === 'result') resolve(response.value as Result);
         if (response.kind === 'error')
           reject(new (errorClasses[response.name] ?? ChaosError)(response.code, response.message, response));
       });
-      this.child.send({ module: module.href, task } satisfies SubprocessRequest, () => undefined);
+      send({ kind: 'call', module: module.href, task });
+    }).finally(() => {
+      for (const each of unsubscribe) each?.();
     });
   }
 

@@ -1,18 +1,22 @@
 import type { Command } from 'commander';
+import { exitStatus } from '../../api/status.ts';
 import { asChaosError } from '../../base/errors.ts';
+import { listType, parseOption } from '../../base/options.ts';
+import { cleanDocker } from '../../cluster/docker/cleanup/clean.ts';
 import { type Check, dockerDoctor } from '../../cluster/docker/doctor.ts';
-import { completeOptions } from '../../controller/options.ts';
-import { ownSystem } from '../../controller/own-system.ts';
 import { simulateRun } from '../../controller/simulation.ts';
-import { nemesisKinds } from '../../nemesis/spec.ts';
-import { exitStatus, Terminal } from '../terminal.ts';
+import { resolveSpec } from '../../controller/spec/resolve.ts';
+import { loadSystem } from '../../controller/spec/user-module.ts';
+import { nemesisKinds, nemesisSpec } from '../../nemesis/spec.ts';
+import { addOptions, type WithJson } from '../options.ts';
+import { Terminal } from '../terminal.ts';
 
 export function configure(command: Command, exit: (status: number) => void): void {
-  command.option('--json', 'print one JSON document instead of text').action(async (given: { json?: boolean }) => {
+  addOptions(command, {}).action(async (given: { json?: boolean }) => {
     const terminal = new Terminal();
     const checks = [
       await trySimulation(),
-      ...(await dockerDoctor({ system: ownSystem, say: (line) => terminal.say(line) })),
+      ...(await dockerDoctor({ system: (await loadSystem()).definition, say: (line) => terminal.say(line) })),
     ];
     if (given.json) terminal.printJson({ checks });
     else {
@@ -23,13 +27,32 @@ export function configure(command: Command, exit: (status: number) => void): voi
     }
     exit(checks.every((check) => check.ok) ? exitStatus.valid : exitStatus.failure);
   });
+  addOptions(command.command('clean'), {})
+    .description('remove the containers and networks of dead runs, and nothing else')
+    .option('--engines <list>', 'the engines of a run with --engines (default: DOCKER_HOST)')
+    .option('--all', 'also remove those of runs that are still alive')
+    .action(async ({ engines = '', all = false, json }: WithJson<{ engines?: string; all?: boolean }>) => {
+      const terminal = new Terminal();
+      const { removed, kept, silent } = await cleanDocker({
+        all,
+        engines: parseOption('--engines', listType, engines),
+      });
+      if (json) terminal.printJson({ removed, kept, silent });
+      else {
+        for (const { kind, name } of removed) terminal.print(`removed ${kind} ${name}`);
+        for (const { run, reason } of kept) terminal.print(`kept run ${run}: ${reason}`);
+        for (const error of silent) terminal.print(`not cleaned: ${error}`);
+        if (removed.length === 0) terminal.print('nothing to remove');
+      }
+      exit(silent.length === 0 ? exitStatus.valid : exitStatus.failure);
+    });
 }
 
 /** Tests the simulator with a short run that injects every kind of fault. Requires nothing but Node.js. */
 async function trySimulation(): Promise<Check> {
   const name = 'simulation';
-  const nemeses = nemesisKinds.map((kind) => `${kind.name}:every=2:for=1`);
-  const options = completeOptions({ backend: 'sim', nemeses, timeLimitMs: 5000 }, 1);
+  const nemeses = nemesisKinds.map((kind) => nemesisSpec(kind.name, { every: 2, for: 1 }));
+  const options = resolveSpec({ backend: 'sim', system: await loadSystem(), nemeses, timeLimitMs: 5000 }, 1);
   const startMs = performance.now();
   try {
     const { results, virtualNs } = await simulateRun(options);

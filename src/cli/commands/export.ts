@@ -1,21 +1,22 @@
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { type Command, Option } from 'commander';
+import { isFolder } from '../../api/check-options.ts';
+import { exitStatus } from '../../api/status.ts';
 import { asChaosError, ChaosError, UsageError } from '../../base/errors.ts';
 import { writeOutput } from '../../base/real/folder-files.ts';
 import { visibleLines } from '../../base/shown-text.ts';
 import { readRunHistory } from '../../controller/run-folder.ts';
 import { ednLines, isIndependent } from '../../history/formats/edn-writer.ts';
-import { historyFormats } from '../../history/formats/format.ts';
+import { type HistoryFormat, historyFormats } from '../../history/formats/format.ts';
 import type { Operation } from '../../history/operation.ts';
 import { readHistory } from '../../history/read-file.ts';
 import { formatOperation } from '../../history/writer.ts';
-import { type CheckArguments, isFolder } from '../check-options.ts';
-import { exitStatus, Terminal } from '../terminal.ts';
+import { Terminal } from '../terminal.ts';
 
 interface ExportArguments {
   readonly format: 'edn' | 'jsonl';
-  readonly from: CheckArguments['format'];
+  readonly from: HistoryFormat | 'auto';
   readonly output?: string;
 }
 

@@ -1,11 +1,12 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
+import { exitStatus } from '../../api/status.ts';
 import { UsageError, writeError } from '../../base/errors.ts';
 import { builtFolder } from '../../base/real/package-folder.ts';
-import { usualConfigFiles } from '../../controller/config.ts';
 import { composeFiles, systemOfCompose } from '../compose-system.ts';
-import { exitStatus, Terminal } from '../terminal.ts';
+import { configFiles } from '../settings.ts';
+import { Terminal } from '../terminal.ts';
 
 const systemFile = 'system.ts';
 const configFile = 'raft-chaos.config.ts';
@@ -13,7 +14,7 @@ const configFile = 'raft-chaos.config.ts';
 export function configure(command: Command, exit: (status: number) => void): void {
   command.action(() => {
     const terminal = new Terminal();
-    const present = [...usualConfigFiles, systemFile].filter((name) => existsSync(name));
+    const present = [...configFiles, systemFile].filter((name) => existsSync(name));
     if (present.length > 0) {
       throw new UsageError('file-exists', `already there: ${present.join(', ')}`, {
         remedy: 'Nothing was written. Rename what is there, or begin in another directory.',

@@ -1,13 +1,14 @@
 import { join } from 'node:path';
 import { Argument, type Command } from 'commander';
+import { exitStatus } from '../../api/status.ts';
 import type { Validity } from '../../checker/verdict.ts';
 import { checkerNames, modelNames } from '../../controller/named-checkers.ts';
-import { ownSystem } from '../../controller/own-system.ts';
 import { findRuns, levelsOfRuns, verdictIn } from '../../controller/run-list.ts';
+import { namedSystems } from '../../controller/spec/definitions.ts';
 import { scheduleOptions } from '../../nemesis/schedule.ts';
 import { nemesisKinds } from '../../nemesis/spec.ts';
 import { workloads } from '../../workload/workloads.ts';
-import { exitStatus, Terminal } from '../terminal.ts';
+import { Terminal } from '../terminal.ts';
 
 interface Item {
   readonly name: string;
@@ -18,7 +19,13 @@ interface Item {
 }
 
 const systems: readonly Item[] = [
-  { name: 'raft', summary: 'our own node, on the Raft library of this package' },
+  ...namedSystems.map(({ name, options = {} }) => ({
+    name,
+    summary: 'built in; set its options with --option',
+    options: Object.fromEntries(
+      Object.entries(options).map(([key, option]) => [key, `${option.summary} (${option.default})`]),
+    ),
+  })),
   { name: './FILE.ts', summary: 'any other system: a module with `export default defineSystem({ ... })`' },
 ];
 
@@ -27,12 +34,13 @@ const lists: Readonly<Record<string, (runsDirectory: string) => readonly Item[]>
     nemesisKinds.map(({ name, summary, options }) => ({ name, summary, options: { ...options, ...scheduleOptions } })),
   workloads: () =>
     workloads.map(({ name, summary, options = {} }) => ({
-      ...{ name, summary },
+      name,
+      summary,
       options: Object.fromEntries(Object.entries(options).map(([option, value]) => [option, `${value} unless given`])),
     })),
   checkers: () => checkerNames,
   models: () => modelNames,
-  bugs: () => (ownSystem.observer?.bugs ?? []).map(({ name, summary }) => ({ name, summary })),
+  bugs: () => namedSystems.flatMap(({ tuning }) => tuning?.bugs ?? []).map(({ name, summary }) => ({ name, summary })),
   systems: () => systems,
   runs: listRuns,
 };

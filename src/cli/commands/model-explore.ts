@@ -14,9 +14,7 @@ interface ExploreArguments extends ModelArguments {
 }
 
 export function addExploreCommand(model: Command, exit: (status: number) => void): void {
-  const explore = model
-    .command('explore')
-    .description('step through the states of a model by hand, in a page on this machine');
+  const explore = model.command('explore').description('step through the states of a model in the browser');
   addModelOptions(explore)
     .option('--port <number>', 'the port of the page, on 127.0.0.1 alone; 0 for any free one', '7238')
     .option('--depth <count>', 'how far the search in the background goes: the longest path, counted in states', '12')

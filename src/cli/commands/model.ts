@@ -5,7 +5,7 @@ import { addModelOptions, type ModelArguments, type SearchArguments } from '../m
 import { addExploreCommand } from './model-explore.ts';
 
 export function configure(command: Command, exit: (status: number) => void): void {
-  const check = command.command('check').description('search the states of a model, and say which properties hold');
+  const check = command.command('check').description('search the states of a model, and check its properties');
   addModelOptions(check)
     .option('--depth <count>', 'the longest path, counted in states; none for no limit (default: 10 for Raft)')
     .addOption(new Option('--search <strategy>', 'how to go about it').choices(strategies).default('bfs'))

@@ -1,244 +1,122 @@
-import { execFileSync } from 'node:child_process';
-import { availableParallelism, totalmem } from 'node:os';
+import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
-import { parseDurationMs } from '../../base/duration.ts';
+import { executeBatch } from '../../api/batch.ts';
+import { runNightly } from '../../api/nightly.ts';
+import { mergeShards, type NightlyResult } from '../../api/nightly-result.ts';
+import { type NightlyOptions, nightlyOptions, nightlyOutputOptions } from '../../api/options.ts';
+import { type Context, loggerOf } from '../../api/progress.ts';
+import { exitStatus } from '../../api/status.ts';
 import { UsageError } from '../../base/errors.ts';
-import type { Interrupt } from '../../base/interrupt.ts';
-import { shellWord, wordsOfCommand } from '../../base/shown-text.ts';
-import { counted } from '../../checker/verdict.ts';
-import { backendOf, resolveBackend } from '../../controller/backend.ts';
-import type { Matrix } from '../../controller/config.ts';
-import { expectedMs, makeRuns } from '../../controller/night/make-runs.ts';
-import { checkMemory, nameOfTest, readLedger } from '../../controller/night/memory.ts';
-import {
-  appendBatch,
-  createNight,
-  finishNight,
-  holdNight,
-  lastOfEach,
-  readNight,
-  type StoredNight,
-  type StoredPlan,
-  timeUsedMs,
-  unfinishedNight,
-  writeBatches,
-} from '../../controller/night/night-folder.ts';
-import type { BatchRecord } from '../../controller/night/outcome.ts';
-import { NightPlan, type PlannedTest, type Shard } from '../../controller/night/plan.ts';
-import type { KnownFailure } from '../../controller/night/record.ts';
-import { ownSystem } from '../../controller/own-system.ts';
-import { versions } from '../../controller/versions.ts';
-import { concludeNight } from '../night-result.ts';
-import { plannedTest, testsOf } from '../nightly-tests.ts';
+import { parseOptions, withDefaults } from '../../base/options.ts';
+import { type BisectResult, bisect } from '../../controller/night/bisect.ts';
+import { readFindings } from '../../controller/night/night-folder.ts';
+import { readOriginal } from '../../controller/replay.ts';
+import { optionsOfSpec } from '../../controller/spec/command.ts';
+import { reportFailures } from '../../report/night/issues.ts';
+import { callAndPrint } from '../call.ts';
 import { integerOption } from '../option-values.ts';
-import { addRunOptions, askedSystem, firstSeed, type RunArguments } from '../run-options.ts';
-import { exitStatusOf, interruptibly, Terminal } from '../terminal.ts';
+import { addOptions, type Exit, type WithJson } from '../options.ts';
+import { printNightly } from '../print-results.ts';
+import { Terminal } from '../terminal.ts';
 
-interface NightlyArguments extends RunArguments {
-  readonly budget: string;
-  readonly tests?: string | readonly Matrix[];
-  readonly seeds?: string;
-  readonly parallel?: string;
-  readonly shard: string;
-  readonly resume?: boolean;
-  readonly ledger: string;
-  readonly nightsDir: string;
-  readonly json?: boolean;
-}
+const help = `
+Without tests in the configuration, this runs every workload of the system under the default faults, and each fault on its own.
+A system that can be simulated also runs in swarms. --json prints night.json.
 
-const nightlyHelp = `
-Without tests in the project's configuration, a night runs every workload that the system offers under the default faults, and each
-fault by itself. A system that can be simulated also runs in swarms. Exit status: 0 all runs kept their promises, 1 a run was invalid, 2 a test could not
-be judged or the night was stopped, 254 bad usage, 255 the harness itself failed.`;
+Exit status: 0 all runs were valid, 1 a run was invalid, 2 a test had no verdict or the nightly run was stopped, 254 bad usage,
+255 the harness failed.`;
 
-export function configure(command: Command, exit: (status: number) => void): void {
-  addRunOptions(command)
-    .option('--budget <duration>', 'how long the night may take', '30m')
-    .option('--tests <json>', 'the combinations to test, as in raft-chaos.config.ts: \'[{"nodes":[3,5]}]\'')
-    .option('--seeds <count>', 'how many runs each test gets (default: as many as there is time for)')
-    .option('--parallel <count>', 'how many clusters run at the same time (default: as many as the machine carries)')
-    .option('--shard <number/count>', 'make only this part of the runs: 2/8; `raft-chaos merge` joins the parts', '1/1')
-    .option('--resume', 'go on with the last night if it did not come to its end')
-    .option(
-      '--ledger <file>',
-      'the failures that are not mended yet, which a night tries first',
-      'raft-chaos.failures.json',
+const recordOf = ({ record }: NightlyResult) => record;
+
+export function configure(command: Command, exit: Exit): void {
+  addOptions(command, nightlyOptions)
+    .addHelpText('after', help)
+    .action(async ({ json, ...options }: WithJson<NightlyOptions>) => {
+      const entries = Object.entries(options);
+      const from = (isConfig: boolean): NightlyOptions =>
+        Object.fromEntries(entries.filter(([name]) => (command.getOptionValueSource(name) === 'config') === isConfig));
+      exit(await callAndPrint(json, (context) => runNightly(from(false), context, from(true)), printNightly, recordOf));
+    });
+  addOptions(command.command('merge'), nightlyOutputOptions)
+    .description('merge the shards of a nightly run from several machines')
+    .argument('<folders...>', 'the folders of the shards')
+    .action(async (folders: readonly string[], { json, ...options }: WithJson<NightlyOptions>) => {
+      const output = withDefaults(nightlyOutputOptions, parseOptions(nightlyOutputOptions, options));
+      exit(await callAndPrint(json, async (context) => mergeShards(folders, output, context), printNightly, recordOf));
+    });
+  addOptions(command.command('issues'), {})
+    .description('open or update a GitHub issue for each failure of a nightly run')
+    .argument('<folder>', 'the folder of the nightly run')
+    .addHelpText(
+      'after',
+      '\nGITHUB_REPOSITORY names the repository (owner/name), and GITHUB_TOKEN allows writing its issues.',
     )
-    .option('--nights-dir <directory>', 'the directory for the folders of nights', 'nights')
-    .option('--json', 'print night.json instead of text')
-    .addHelpText('after', nightlyHelp)
-    .action(async (given: NightlyArguments, command: Command) => exit(await nightlyCommand(given, command)));
+    .action(openIssues);
+  addOptions(command.command('bisect'), {})
+    .description('find the commit of the tested system that introduced the failure of a stored run')
+    .argument('<folder>', 'the folder of the run that failed')
+    .requiredOption('--good <commit>', 'a commit without the failure; the nightly report names one')
+    .option('--bad <commit>', 'a commit with the failure', 'HEAD')
+    .option('--build <command>', 'builds a commit (default: npm install and npm run build, if it has a package.json)')
+    .option('--times <count>', 'the number of clean runs that make a commit good (default: enough to rule out chance)')
+    .action(async (folder: string, options: WithJson<BisectOptions>) =>
+      exit(await callAndPrint(options.json, (context: Context) => bisectRun(folder, options, context), printCommits)),
+    );
 }
 
-async function nightlyCommand(given: NightlyArguments, command: Command): Promise<number> {
+async function openIssues(folder: string, { json }: WithJson<object>): Promise<void> {
   const terminal = new Terminal();
-  const say = (line: string): void => terminal.say(line);
-  const known = readLedger(given.ledger);
-  const left = given.resume ? unfinishedNight(given.nightsDir) : null;
-  if (left !== null) checkIsMeant(left, command);
-  const plan = left?.plan ?? (await planOf(given, command, known, say));
-  checkMemory(given.nightsDir, given.ledger);
-  const { folder } = left ?? createNight(given.nightsDir, plan);
-  const letGo = await holdNight({ folder, plan });
-  try {
-    // Read the night's folder again now that this process holds it exclusively. Another process may have added results since it was first read.
-    const night = readNight(folder);
-    writeBatches(night);
-    if (left !== null)
-      say(`going on with a night that has made ${counted(night.batches.length, 'batch', 'batches')} of runs`);
-    else if (given.resume) say('no night was left unfinished, so this is a new one');
-    const { batches, interrupted } = await interruptibly(terminal, 'ending the runs under way', (interrupt) =>
-      runsOf(terminal, night, given, interrupt),
-    );
-    const isWhole = !interrupted && night.plan.shard.count === 1;
-    const result = concludeNight(terminal, { ...night, batches }, { isWhole, wasStopped: interrupted }, given);
-    if (!interrupted) finishNight(night);
-    return exitStatusOf(result.valid);
-  } finally {
-    letGo();
-  }
+  const night = readFindings(folder);
+  const name = requireVariable('GITHUB_REPOSITORY');
+  const { GITHUB_API_URL: api = 'https://api.github.com', GITHUB_SERVER_URL: server, GITHUB_RUN_ID: run } = process.env;
+  const page = server === undefined || run === undefined ? null : `${server}/${name}/actions/runs/${run}`;
+  const issues = await reportFailures(night, { api, name, token: requireVariable('GITHUB_TOKEN') }, page);
+  if (json) return terminal.printJson({ issues });
+  for (const { done, issue, fingerprint } of issues) terminal.print(`${done} ${issue}: ${fingerprint}`);
+  if (issues.length === 0) terminal.print('no failures to report');
 }
 
-/** The options that may differ when an unfinished night is resumed, because they do not affect what the night tests. */
-const changeable = ['resume', 'parallel', 'ledger', 'nightsDir', 'json'];
-
-/** Throws a UsageError if the command-line options differ from those of the night being resumed. */
-function checkIsMeant({ folder, plan }: StoredNight, command: Command): void {
-  for (const option of command.options) {
-    const name = option.attributeName();
-    if (changeable.includes(name) || command.getOptionValueSource(name) !== 'cli') continue;
-    if (JSON.stringify(command.getOptionValue(name)) === JSON.stringify(plan.options[name])) continue;
-    throw new UsageError(
-      'bad-option',
-      `${folder} was begun with another ${option.long}, and goes on as it was planned`,
-      {
-        remedy: `Leave out ${option.long}, or leave out --resume to begin a new night.`,
-      },
-    );
-  }
+function requireVariable(name: string): string {
+  const value = process.env[name];
+  if (value) return value;
+  throw new UsageError('no-repository', `${name} is not set`, {
+    remedy: 'Set GITHUB_REPOSITORY to owner/name, and GITHUB_TOKEN to a token that may write its issues.',
+  });
 }
 
-async function planOf(
-  given: NightlyArguments,
-  command: Command,
-  known: readonly KnownFailure[],
-  say: (line: string) => void,
-): Promise<StoredPlan> {
-  const startedAt = new Date();
-  const possible = backendOf((await askedSystem(given.system))?.definition ?? ownSystem);
-  // Start the night even if the system needs a Docker engine and none is reachable. The night's page will report the problem.
-  const isDocker =
-    possible === 'docker' || (given.backend !== 'sim' && (await resolveBackend(possible, say)) === 'docker');
-  const shard = shardOf(given.shard);
-  const tests = [...(await knownTests(known, isDocker, say)), ...(await testsOf(command, given.tests, isDocker))];
-  const budgetMs = parseDurationMs(String(given.budget), '--budget');
-  const shortestMs = Math.min(...tests.map(expectedMs));
-  if (budgetMs < shortestMs) {
-    throw new UsageError('bad-option', `--budget ${given.budget}: not one run fits into this time`, {
-      remedy: `The shortest test needs ${Math.ceil(shortestMs / 1000)} s. Give the night more time, or its tests a shorter --time-limit.`,
+interface BisectOptions {
+  readonly good: string;
+  readonly bad: string;
+  readonly build?: string;
+  readonly times?: string;
+}
+
+const defaultBuild = 'npm install --no-audit --no-fund && npm run build --if-present';
+
+async function bisectRun(folder: string, { good, bad, build, times }: BisectOptions, context: Context) {
+  const { test, results } = readOriginal(folder);
+  if (results.valid !== false) {
+    throw new UsageError('not-invalid', `the run in ${folder} has no anomaly`, {
+      remedy: 'Name a run that is INVALID.',
     });
   }
-  return {
-    id: startedAt.toISOString().replaceAll(/[-:]/g, ''),
-    startedAt: startedAt.toISOString(),
-    commit: commitHere(),
-    versions: versions(),
-    machines: [`${availableParallelism()} cores, ${Math.round(totalmem() / 2 ** 30)} GB`],
-    command: ['raft-chaos', ...process.argv.slice(2).map(shellWord)].join(' '),
-    // The default seed is today's date, so machines that share one night's runs get the same seed without coordinating.
-    seed:
-      given.seed === undefined
-        ? Number(startedAt.toISOString().slice(0, 10).replaceAll('-', ''))
-        : firstSeed(given.seed),
-    runsOfTest: given.seeds === undefined ? null : integerOption('--seeds', given.seeds, 1, 1_000_000),
-    missingParts: [],
-    shard,
-    budgetMs,
-    tests,
-    options: command.opts(),
-  };
-}
-
-/** Returns a test for each known failure. Each test repeats a failed run from an earlier night once. */
-async function knownTests(
-  known: readonly KnownFailure[],
-  isDocker: boolean,
-  say: (line: string) => void,
-): Promise<readonly PlannedTest[]> {
-  const tests: PlannedTest[] = [];
-  for (const failure of known) {
-    const { fingerprint, command } = failure;
-    try {
-      const test = await plannedTest(wordsOfCommand(command).slice(2), isDocker);
-      tests.push({ ...test, name: nameOfTest(failure) });
-    } catch (error) {
-      if (!(error instanceof UsageError)) throw error;
-      say(`warning: the known failure "${fingerprint}" cannot be tried again: ${error.message}`);
-    }
-  }
-  return tests;
-}
-
-interface MadeRuns {
-  readonly batches: readonly BatchRecord[];
-  readonly interrupted: boolean;
-}
-
-/** Executes the remaining runs. If a run cannot be stored, waits for the runs in progress and then rejects. */
-async function runsOf(
-  terminal: Terminal,
-  night: StoredNight,
-  { parallel }: NightlyArguments,
-  interrupt: Interrupt,
-): Promise<MadeRuns> {
-  const { tests, seed, runsOfTest, shard, budgetMs } = night.plan;
-  const plan = new NightPlan(tests, seed, runsOfTest ?? Number.POSITIVE_INFINITY, shard);
-  const batches = [...night.batches];
-  for (const batch of batches) if (!batch.wasCutShort) plan.ended(batch);
-  const deadlineMs = Date.now() + budgetMs - timeUsedMs(batches);
-  let failure: unknown = null;
-  terminal.say(`${counted(tests.length, 'test')} until ${new Date(deadlineMs).toLocaleTimeString()}: ${night.folder}`);
-  await makeRuns({
-    plan,
-    nightFolder: night.folder,
-    deadlineMs,
-    parallel: parallel === undefined ? null : integerOption('--parallel', parallel, 1, 1000),
+  const { interrupt } = context;
+  const found = await bisect({
+    // A swarm would draw the system's options that are not given.
+    options: { ...optionsOfSpec(test.options), option: test.options.system.options },
+    kinds: [...new Set(results.anomalies.map(({ kind }) => kind))],
+    good,
+    bad,
+    build: build ?? (existsSync('package.json') ? defaultBuild : ''),
+    times: times === undefined ? null : integerOption('--times', times, 1, 10_000),
     interrupt,
-    ended: (batch) => {
-      terminal.say(inWords(batch));
-      batches.push(batch);
-      try {
-        appendBatch(night.folder, batch);
-      } catch (thrown) {
-        failure ??= thrown;
-        interrupt.request();
-      }
-    },
+    execute: (options, where) => executeBatch(options, { ...where, interrupt }),
+    say: loggerOf(context),
   });
-  if (failure !== null) throw failure;
-  return { batches: lastOfEach(batches), interrupted: interrupt.requested };
+  return { status: exitStatus.valid, ...found };
 }
 
-function inWords({ test, valid, invalid, runs, disturbances }: BatchRecord): string {
-  const [disturbance] = disturbances;
-  const first = runs.find((run) => run.valid === false);
-  const counts = `${test}: ${valid} valid, ${invalid} invalid`;
-  if (first !== undefined) return `${counts}: ${first.summary}`;
-  return disturbance === undefined ? counts : `${counts}; not judged: ${disturbance.sentence}`;
-}
-
-function shardOf(text: string): Shard {
-  const [, number = 0, count = 0] = /^(\d{1,4})\/(\d{1,4})$/.exec(text)?.map(Number) ?? [];
-  if (number >= 1 && number <= count) return { number, count };
-  throw new UsageError('bad-option', `--shard ${JSON.stringify(text)} names no part`, {
-    remedy: 'Write --shard 1/8 to --shard 8/8, one on each of eight machines.',
-  });
-}
-
-function commitHere(): string | null {
-  try {
-    return execFileSync('git', ['rev-parse', 'HEAD'], { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] }).trim();
-  } catch {
-    return null;
-  }
+function printCommits(terminal: Terminal, { commits, subject }: BisectResult): void {
+  if (commits.length <= 1) terminal.print(`first bad commit: ${commits[0]} ${subject}`);
+  else terminal.print(`the first bad commit is one of these, some of which could not be tested: ${commits.join(' ')}`);
 }

@@ -1,10 +1,12 @@
 import { join } from 'node:path';
 import type { Command } from 'commander';
+import { exitStatus } from '../../api/status.ts';
 import { judgeRun } from '../../controller/judge-run.ts';
 import { readResults, readRunHistory, readTestRecord, runFiles, writeRunJson } from '../../controller/run-folder.ts';
+import { systemOf } from '../../controller/spec/definitions.ts';
+import { loadSystem } from '../../controller/spec/user-module.ts';
 import { writeReport } from '../../report/write-report.ts';
-import { systemOfRun } from '../run-options.ts';
-import { exitStatus, Terminal } from '../terminal.ts';
+import { Terminal } from '../terminal.ts';
 
 export function configure(command: Command, exit: (status: number) => void): void {
   command
@@ -14,13 +16,16 @@ export function configure(command: Command, exit: (status: number) => void): voi
     .action(async (folder: string, given: { readonly system?: string; readonly json?: boolean }) => {
       const terminal = new Terminal();
       const test = readTestRecord(folder);
-      const system = given.system === undefined ? undefined : await systemOfRun(test.options, given.system);
+      const system =
+        given.system === undefined
+          ? undefined
+          : systemOf(test.options, { system: (await loadSystem(given.system)).definition });
       const { operations, warnings } = readRunHistory(folder);
       for (const warning of warnings) terminal.say(`warning: ${warning}`);
       const stored = readResults(folder);
       const results = stored ?? judgeRun(test.options, operations);
       if (stored === null) writeRunJson(folder, runFiles.results, results);
-      await writeReport(folder, { test, results, operations, observer: system?.definition.observer });
+      await writeReport(folder, { test, results, operations, observer: system?.observer });
       const [report, junit, summary] = [runFiles.report, runFiles.junit, runFiles.summary].map((name) =>
         join(folder, name),
       );

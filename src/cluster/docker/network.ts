@@ -37,7 +37,7 @@ export async function createNetwork(docker: Docker, options: NetworkOptions): Pr
     if (network !== null) return network;
   }
   throw new ChaosError('address-range-taken', `every subnet of ${formatSubnet(searchRange)} is taken`, {
-    remedy: 'remove what dead runs left with `raft-chaos clean`, or name a free range in RAFT_CHAOS_SUBNET',
+    remedy: 'remove what dead runs left with `raft-chaos doctor clean`, or name a free range in RAFT_CHAOS_SUBNET',
   });
 }
 

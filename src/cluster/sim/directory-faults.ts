@@ -90,7 +90,7 @@ export function simDirectories(
   };
 
   const begin = async (fault: string, kind: OtherCluster, through: string) => {
-    const { backups } = observer;
+    const backups = observer.backups(cluster.plan.options);
     const isSound = [...nodes.values()].every(({ flips }) => flips.size === 0);
     if (!isSound || active.size > 0) return { isDone: false, sentence: 'the disks have other faults' };
     if (kind === 'copy') return await beginCopy(fault);

@@ -172,7 +172,7 @@ export class SimCluster implements Cluster {
       for (const listener of stepListeners) listener(step);
     };
     const maxLatencyMs = { link: maxMsOf(linkLatency), disk: Math.max(maxMsOf(syncLatency), maxMsOf(readLatency)) };
-    const watched = { nowMs: () => this.clock.nowNs() / 1e6, maxLatencyMs };
+    const watched = { nowMs: () => this.clock.nowNs() / 1e6, maxLatencyMs, options: options.systemOptions ?? {} };
     const watch = watchCluster?.((broken) => this.#tell(this.#ruleListeners, broken), stepped, watched) ?? null;
     const listen = (listener: (step: TakenStep) => void) => {
       stepListeners.add(listener);

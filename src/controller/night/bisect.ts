@@ -5,15 +5,15 @@ import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { asChaosError, ChaosError, UsageError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
-import { wordsOfCommand } from '../../base/shown-text.ts';
 import { stopped } from '../harness-failure.ts';
 import { rateInterval } from '../replay.ts';
-import { testOutcome } from './outcome.ts';
-import { runAsProcess } from './run-as-process.ts';
+import type { RunOptions } from '../spec/run-options.ts';
+import { type BatchOptions, type BatchResult, testOutcome } from './outcome.ts';
 import { cleanRunsNeeded } from './triage.ts';
 
 export interface BisectRequest {
-  readonly command: string;
+  /** The options of the run that failed. */
+  readonly options: RunOptions;
   readonly kinds: readonly string[];
   /** A commit without the failure. */
   readonly good: string;
@@ -23,6 +23,8 @@ export interface BisectRequest {
   /** The number of valid runs required to mark a commit as good. Null to derive it from the failure rate. */
   readonly times: number | null;
   readonly interrupt: Interrupt;
+  /** Executes runs in another process. `program` is the folder of another build of raft-chaos to use. */
+  readonly execute: (options: BatchOptions, where: { cwd: string; program?: string }) => Promise<BatchResult>;
   readonly say: (line: string) => void;
 }
 
@@ -125,21 +127,16 @@ class Bisection {
   }
 
   async #runs(count: number, isRateWanted: boolean): Promise<Tried> {
-    const words = this.#wordsOfRun();
-    const seedIndex = words.indexOf('--seed') + 1;
-    const firstSeed = Number(words[seedIndex]);
+    const options = this.#runOptions();
     // The number of runs per process. Simulated runs all share one process. Docker runs execute one at a time, so that testing can stop at the first
     // failure.
-    const atOnce = words.includes('sim') ? count : 1;
+    const atOnce = options.backend === 'sim' ? count : 1;
     let [failed, judged] = [0, 0];
     for (let done = 0; done < count && !this.#request.interrupt.requested; done += atOnce) {
-      const seeded = [...words.with(seedIndex, `${firstSeed + done}`), '--seeds', `${atOnce}`];
-      const runs = [...seeded, ...(isRateWanted ? ['--keep-going'] : []), '--runs-dir', `${this.#tree}/.runs`];
-      const document = await runAsProcess(runs, {
-        interrupt: this.#request.interrupt,
-        ...this.#program(),
-        directory: join(this.#tree, relative(this.#root, process.cwd())),
-      });
+      const document = await this.#request.execute(
+        { ...options, seed: Number(options.seed) + done, seeds: atOnce, runsDir: `${this.#tree}/.runs` },
+        { cwd: join(this.#tree, relative(this.#root, process.cwd())), ...this.#program() },
+      );
       const outcome = testOutcome(document, { name: '', workload: null }, this.#tree);
       const isSame = outcome.runs.filter(({ anomalies }) =>
         anomalies.some(({ kind }) => this.#request.kinds.includes(kind)),
@@ -155,22 +152,23 @@ class Bisection {
     return { failed, judged, problem: null };
   }
 
-  /** Returns the original command's arguments, with paths inside the repository rewritten to point into the temporary worktree. */
-  #wordsOfRun(): readonly string[] {
-    const words = wordsOfCommand(this.#request.command).slice(2);
-    return words.map((word) =>
-      word.startsWith(`${this.#root}/`) ? join(this.#tree, relative(this.#root, word)) : word,
-    );
+  /** Returns the original options, with paths inside the repository rewritten to point into the temporary worktree. */
+  #runOptions(): RunOptions {
+    const entries = Object.entries(this.#request.options).map(([name, value]) => {
+      const isInside = typeof value === 'string' && value.startsWith(`${this.#root}/`);
+      return [name, isInside ? join(this.#tree, relative(this.#root, value)) : value];
+    });
+    return Object.fromEntries(entries);
   }
 
   /**
-   * Picks the raft-chaos executable that tests a commit. This is normally the one that is running now. If the repository being bisected is raft-chaos
+   * Picks the build of raft-chaos that tests a commit. This is normally the one that is running now. If the repository being bisected is raft-chaos
    * itself, it is the commit's own build.
    */
   #program(): { readonly program?: string } {
     const path = join(this.#tree, 'package.json');
     const own = existsSync(path) ? (JSON.parse(readFileSync(path, 'utf8')) as { name?: string }).name : undefined;
-    return own === 'raft-chaos' ? { program: join(this.#tree, 'dist/cli/main.js') } : {};
+    return own === 'raft-chaos' ? { program: join(this.#tree, 'dist') } : {};
   }
 
   async #result(commits: readonly string[]): Promise<BisectResult> {

@@ -1,8 +1,7 @@
 import { availableParallelism, freemem, loadavg, totalmem } from 'node:os';
 import type { Interrupt } from '../../base/interrupt.ts';
-import { type BatchRecord, testOutcome } from './outcome.ts';
+import { type BatchOptions, type BatchRecord, type BatchResult, testOutcome } from './outcome.ts';
 import type { Batch, NightPlan, PlannedTest } from './plan.ts';
-import { runAsProcess } from './run-as-process.ts';
 
 export interface NightRuns {
   readonly plan: NightPlan;
@@ -12,6 +11,8 @@ export interface NightRuns {
   /** The number of Docker clusters to run concurrently. Null to adapt to the machine's load. */
   readonly parallel: number | null;
   readonly interrupt: Interrupt;
+  /** Executes runs in another process, so that a crash does not affect this one. Stops them after `limitMs`. */
+  readonly execute: (options: BatchOptions, limitMs: number) => Promise<BatchResult>;
   readonly ended: (record: BatchRecord) => void;
 }
 
@@ -104,16 +105,11 @@ class Capacity {
   }
 }
 
-/** Executes a batch in a child process, so that a crash does not abort the night. */
 async function makeBatch(night: NightRuns, batch: Batch): Promise<BatchRecord> {
   const { test, place, firstSeed, runs } = batch;
   const startedAt = new Date();
-  const words = [
-    ...test.words,
-    ...['--seed', `${firstSeed}`, '--seeds', `${runs}`, '--keep-going', '--discard-traces'],
-  ];
-  const limitMs = night.deadlineMs - startedAt.getTime();
-  const document = await runAsProcess([...words, '--runs-dir', `${night.nightFolder}/runs`], { ...night, limitMs });
+  const options = { ...test.options, seed: firstSeed, seeds: runs, runsDir: `${night.nightFolder}/runs` };
+  const document = await night.execute(options, night.deadlineMs - startedAt.getTime());
   const outcome = testOutcome(document, test, night.nightFolder);
   const seconds = (Date.now() - startedAt.getTime()) / 1000;
   return { test: test.name, place, startedAt: startedAt.toISOString(), seconds, ...outcome };

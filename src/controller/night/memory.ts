@@ -1,9 +1,10 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import * as v from 'valibot';
 import { asChaosError, UsageError, writeError } from '../../base/errors.ts';
 import { checkOutput, fileIn, replaceFile } from '../../base/real/folder-files.ts';
 import { parseJson } from '../../history/formats/json.ts';
-import { isKnownFailure, isPastNight } from '../record-shapes.ts';
+import { knownFailureSchema, pastNightSchema } from '../record-shapes.ts';
 import { makeDirectories } from '../run-folder.ts';
 import type { KnownFailure, Night, NightMark, PastNight } from './record.ts';
 import { remembered } from './triage.ts';
@@ -28,7 +29,7 @@ export function checkMemory(nightsDirectory: string, ledger: string): void {
 export function readPast(nightsDirectory: string): readonly PastNight[] {
   const path = fileIn(nightsDirectory, historyFile);
   const lines = path === null ? [] : readFileSync(path, 'utf8').split('\n');
-  return lines.map(parsed).filter((night): night is PastNight => isPastNight(night));
+  return lines.map(parsed).filter((night): night is PastNight => v.is(pastNightSchema, night));
 }
 
 /** Adds a night to the stored results, replacing any existing entry if the night has been judged again. */
@@ -88,7 +89,7 @@ interface Ledger {
 export function readLedger(path: string): readonly KnownFailure[] {
   if (!existsSync(path)) return [];
   const { failures } = (parsed(contentOf(path)) ?? {}) as Partial<Ledger>;
-  if (Array.isArray(failures) && failures.every(isKnownFailure)) return failures;
+  if (failures !== undefined && v.is(v.array(knownFailureSchema), failures)) return failures;
   throw badLedger(`${path} is not a list of failures that \`raft-chaos nightly\` has written`);
 }
 

@@ -2,6 +2,7 @@ import { relative, sep } from 'node:path';
 import { hasRestarts, restartsWarning } from '../../checker/health/crashes.ts';
 import { recoveredAfterMs } from '../../checker/health/recovery.ts';
 import { type Anomaly, asSentence, firstOfEachKind, type Results, type Validity } from '../../checker/verdict.ts';
+import type { RunOptions } from '../spec/run-options.ts';
 import type { Disturbance, NightRun, NightTest, SuccessTally } from './record.ts';
 
 /** One batch's results, stored as one line of the night's `batches.jsonl`. */
@@ -25,12 +26,10 @@ export interface BatchRecord {
   readonly wasCutShort: boolean;
 }
 
-/** The last output of a process that exited without producing a result. */
-export interface LastWords {
-  readonly lastWords: string;
-}
+export type BatchOptions = RunOptions & { readonly seeds: number; readonly runsDir: string };
+export type BatchResult = RunDocument | SwarmDocument;
 
-/** The output of `raft-chaos run --json` for a single run. */
+/** The result of a single run. A run that failed before it had a history has only the error. */
 export interface RunDocument extends Partial<Results> {
   readonly folder?: string;
   readonly seed?: number;
@@ -39,26 +38,26 @@ export interface RunDocument extends Partial<Results> {
   readonly error?: ErrorDocument;
 }
 
-interface ErrorDocument {
+export interface ErrorDocument {
   readonly code: string;
   readonly message: string;
   readonly remedy?: string;
 }
 
-/** The output of `raft-chaos run --json` for a swarm. */
+/** The result of a swarm. */
 export interface SwarmDocument {
   readonly made: number;
   readonly interrupted: boolean;
   readonly notValid: readonly SwarmRunDocument[];
-  readonly warnings?: readonly { readonly sentence: string }[];
+  readonly warnings?: readonly { readonly sentence: string; readonly idleFault?: string }[];
 }
 
 interface SwarmRunDocument {
   readonly seed: number;
-  readonly options: { readonly workload: string };
+  readonly workload: string;
   /** The verdict. Null if the harness failed. */
   readonly valid: Validity | null;
-  readonly abortCode?: string;
+  readonly abortCode?: string | undefined;
   readonly summary: string;
   readonly anomalies: readonly Pick<Anomaly, 'kind' | 'sentence'>[];
   readonly command: string;
@@ -81,14 +80,13 @@ const nothing: Outcome = {
 
 /** Summarizes a batch's output. Run paths are made relative to `nightFolder`. */
 export function testOutcome(
-  document: RunDocument | SwarmDocument | LastWords,
+  document: BatchResult,
   test: Pick<NightTest, 'name' | 'workload'>,
   nightFolder: string,
 ): Outcome {
-  if ('notValid' in document) return outcomeOfSwarm(document, test, nightFolder);
-  if (!('lastWords' in document)) return outcomeOfRun(document, test, nightFolder);
-  const sentence = `The process of a run ended without a result: ${document.lastWords}`;
-  return { ...nothing, disturbances: [{ code: 'no-result', sentence, remedy: null, runs: 1 }] };
+  return 'notValid' in document
+    ? outcomeOfSwarm(document, test, nightFolder)
+    : outcomeOfRun(document, test, nightFolder);
 }
 
 function outcomeOfRun(
@@ -100,7 +98,12 @@ function outcomeOfRun(
   const wasTooBusy = isTooBusy(document);
   const { seed = 0, command = '', summary = '', anomalies = [], folder } = document;
   const run = {
-    ...{ test, workload: workload ?? '', seed, valid: valid ?? 'unknown', summary, command },
+    test,
+    workload: workload ?? '',
+    seed,
+    valid: valid ?? 'unknown',
+    summary,
+    command,
     anomalies: firstOfEachKind(anomalies),
     folder: folder === undefined ? null : pathFrom(nightFolder, folder),
   };
@@ -131,13 +134,13 @@ function outcomeOfSwarm(
   const invalid = notValid.filter(({ valid }) => valid === false);
   const disturbed = notValid.filter(({ valid }) => valid !== false);
   // A kind of fault that had no effect in one batch usually has one in the next.
-  const lasting = warnings.map(({ sentence }) => sentence).filter((sentence) => !sentence.endsWith(' took effect'));
+  const lasting = warnings.filter(({ idleFault }) => idleFault === undefined).map(({ sentence }) => sentence);
   return {
     ...nothing,
     valid: made - notValid.length,
     invalid: invalid.length,
     runs: [...invalid, ...disturbed.filter(({ folder }) => folder !== null)].map(
-      ({ seed, options: { workload }, valid, summary, anomalies, command, folder }) => ({
+      ({ seed, workload, valid, summary, anomalies, command, folder }) => ({
         ...{ test, workload, seed, valid: valid ?? 'unknown', summary, command, anomalies },
         folder: folder === null ? null : pathFrom(nightFolder, folder),
       }),

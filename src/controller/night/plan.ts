@@ -1,12 +1,12 @@
 import { present } from '../../base/assert.ts';
 import { seededRandom } from '../../base/random.ts';
+import type { RunOptions } from '../spec/run-options.ts';
 import type { BatchRecord } from './outcome.ts';
 import type { NightTest } from './record.ts';
 
-/** One combination of workload, faults and nodes, with the command-line arguments for its runs. */
+/** One combination of workload, faults and nodes, with the options of its runs. */
 export interface PlannedTest extends Omit<NightTest, 'counts' | 'recoveryMs' | 'duringFaults' | 'reports'> {
-  /** The arguments after `raft-chaos run`, without a seed. */
-  readonly words: readonly string[];
+  readonly options: RunOptions;
   /** How long each run applies load. */
   readonly timeLimitMs: number;
   /** The seed that triggered a known failure, if this test replays one. Such a test has only one run. */

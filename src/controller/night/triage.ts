@@ -218,7 +218,7 @@ export function isUnknownTest({ name, counts }: NightTest, disturbances: readonl
 function brokeOff({ code }: Disturbance): boolean {
   return [
     'simulation-failed',
-    'no-result',
+    'internal',
     'did-not-yield',
     'too-slow',
     'out-of-memory',

@@ -3,8 +3,7 @@ import { defaultPatienceMs } from '../../checker/health/progress.ts';
 import type { PlannedFault } from '../../nemesis/plan.ts';
 import { type ScriptedOperation, wholeEnding } from '../script.ts';
 import type { Renewal } from '../simulation.ts';
-import { SimulationPool } from '../simulation-pool.ts';
-import type { UserModules } from '../user-module.ts';
+import { type PoolCode, SimulationPool } from '../simulation-pool.ts';
 import { type ScriptedRun, withChange, withOtherNames } from './smaller.ts';
 import type { Trial, TrialTask } from './trial.ts';
 
@@ -34,7 +33,7 @@ interface NoReturnRequest {
   readonly endMs: number;
   /** The failure to look for, as returned by `failureName`. */
   readonly failure: string;
-  readonly modules: UserModules;
+  readonly code: PoolCode;
   readonly isOver: () => boolean;
   /** The number of processes. Defaults to one per CPU. */
   readonly threads?: number;
@@ -65,7 +64,11 @@ interface Moment {
 /** Finds the point of no return by binary search. Returns null if `isOver` stopped the search or too few continuations could be run. */
 export async function findNoReturn(request: NoReturnRequest): Promise<NoReturn | null> {
   const { run, endMs, isOver } = request;
-  const pool = new SimulationPool<TrialTask, Trial>(new URL('./trial.js', import.meta.url), request.threads);
+  const pool = new SimulationPool<TrialTask, Trial>(
+    new URL('./trial.js', import.meta.url),
+    request.code,
+    request.threads,
+  );
   const extend = async ({ atMs, outcomes }: Moment, count: number): Promise<void> => {
     const futures = Array.from({ length: count - outcomes.length }, (_, more) => outcomes.length + more);
     outcomes.push(...(await Promise.all(futures.map((future) => isFailing(pool, request, atMs, future)))));
@@ -95,14 +98,14 @@ export async function findNoReturn(request: NoReturnRequest): Promise<NoReturn |
 
 async function isFailing(
   pool: SimulationPool<TrialTask, Trial>,
-  { run, failure, modules, isOver }: NoReturnRequest,
+  { run, failure, isOver }: NoReturnRequest,
   atMs: number,
   future: number,
 ): Promise<boolean | null> {
   if (isOver()) return null;
   const renewal = { atMs, future };
   const options = continuation(run, renewal);
-  const trial = pool.run({ options, failure, modules, renewal }, options.timeLimitMs);
+  const trial = pool.run({ options, failure, renewal }, options.timeLimitMs);
   // The result is null if the continuation cannot be run, for example because a fault cannot be applied to the randomly chosen nodes.
   return trial.then(
     ({ isFailing }) => isFailing,
@@ -136,7 +139,8 @@ export function continuation(run: ScriptedRun, { atMs, future }: Renewal): Scrip
   const { faults, operations } = run.script;
   const random = seekableRandom(run.seed).fork(`future ${future}`);
   const [fromNs, endNs] = [Math.ceil(atMs * 1e6), run.timeLimitMs * 1e6];
-  const moreMs = run.timing === null ? defaultPatienceMs : moreElectionTimeouts * run.timing.electionTimeoutMs[1];
+  const { timing } = run.system;
+  const moreMs = timing === null ? defaultPatienceMs : moreElectionTimeouts * timing.electionTimeoutMs[1];
   const timeLimitMs = run.timeLimitMs + moreMs;
   const laterFault = (fault: PlannedFault): PlannedFault => {
     const startNs = random.integer(fromNs, endNs);

@@ -3,8 +3,7 @@ import { present } from '../../base/assert.ts';
 import { entryOf } from '../../base/multimap.ts';
 import type { Ending } from '../script.ts';
 import { simulationCost } from '../simulation.ts';
-import { SimulationPool } from '../simulation-pool.ts';
-import type { UserModules } from '../user-module.ts';
+import { type PoolCode, SimulationPool } from '../simulation-pool.ts';
 import {
   gapsOf,
   lastOf,
@@ -17,6 +16,7 @@ import {
   without,
   withoutTime,
   withSmallerTargets,
+  withSystemOptions,
 } from './smaller.ts';
 import type { Size, Trial, TrialTask } from './trial.ts';
 
@@ -31,9 +31,7 @@ export interface ShrinkRequest {
   readonly seenMs: number;
   /** The failure that smaller runs must reproduce, as returned by `failureName`. */
   readonly failure: string;
-  readonly modules: UserModules;
-  /** Whether the nodes are ordinary Node.js programs, which take much more CPU time to simulate. */
-  readonly hasPrograms: boolean;
+  readonly code: PoolCode;
   readonly isOver: () => boolean;
   readonly progress: (now: ShrinkProgress) => void;
   /** The number of processes. Defaults to one per CPU. */
@@ -58,7 +56,7 @@ export interface Shrunk {
  * and time for as long as the failure still reproduces. Unless `isOver` stops the search, the result does not depend on the number or speed of the
  * threads.
  */
-export async function shrink(request: ShrinkRequest): Promise<Shrunk> {
+export async function shrinkScript(request: ShrinkRequest): Promise<Shrunk> {
   const search = new Search(request);
   try {
     return await search.run();
@@ -126,7 +124,7 @@ class Search {
 
   constructor(request: ShrinkRequest) {
     this.#request = request;
-    this.#pool = new SimulationPool(new URL('./trial.js', import.meta.url), request.threads);
+    this.#pool = new SimulationPool(new URL('./trial.js', import.meta.url), request.code, request.threads);
   }
 
   async run(): Promise<Shrunk> {
@@ -248,28 +246,13 @@ class Search {
     }
   }
 
-  /**
-   * Switches to simpler settings as long as the run still fails: the default application, short messages, default limits and no snapshots. If the
-   * failure needs snapshots, tries taking them more often, so that fewer operations are needed to trigger one.
-   */
+  /** Switches to the simpler options that the system suggests, as long as the run still fails. */
   async #simplifySettings(): Promise<void> {
-    const plain = { application: 'memory', paddingBytes: 0, limits: {} } as const;
-    for (const [name, value] of Object.entries(plain)) {
-      const isPlain = (run: ScriptedRun) => JSON.stringify(run[name as keyof typeof plain]) === JSON.stringify(value);
-      await this.#adopt(this.#smaller((run) => (isPlain(run) ? [] : [{ ...run, [name]: value }])));
+    if (this.#found === null) return;
+    const { tuning } = this.#request.code.system.definition;
+    for (const changes of tuning?.simplify?.(this.#found.run.system.options) ?? []) {
+      await this.#adopt(this.#smaller((run) => changes.map((change) => withSystemOptions(run, change))));
     }
-    await this.#adopt(
-      this.#smaller((run) => {
-        const { compaction } = run;
-        if (compaction === null) return [];
-        const sooner = [2, 5, 10, 20, 50, 100].filter((snapshotEvery) => snapshotEvery < compaction.snapshotEvery);
-        const compactions = sooner.map((snapshotEvery) => ({
-          snapshotEvery,
-          keptEntries: Math.floor(snapshotEvery / 5),
-        }));
-        return [null, ...compactions].map((other) => ({ ...run, compaction: other }));
-      }),
-    );
   }
 
   async #reduceNodes(): Promise<void> {
@@ -354,7 +337,7 @@ class Search {
    * far. Resolves to false if none does.
    */
   async #adopt(runs: readonly ScriptedRun[], effort = this.#effort, round = 0): Promise<boolean> {
-    const unit = this.#request.hasPrograms ? costOfPrograms : 1;
+    const unit = this.#request.code.system.definition.program === undefined ? 1 : costOfPrograms;
     const cost = unit * runs.reduce((sum, run) => sum + simulationCost(run), 0);
     const seeds = Math.max(fewestSeeds, Math.min(mostSeeds, Math.floor(effort / cost)));
     const found = await this.#firstFailing(
@@ -394,11 +377,9 @@ class Search {
 
   /** Executes one run. Returns null if the run cannot be executed, for example because a fault needs more nodes. */
   async #try(run: ScriptedRun): Promise<Trial | null> {
-    const { failure, modules } = this.#request;
+    const { failure } = this.#request;
     this.#tried++;
-    return this.#pool
-      .run({ options: run, failure, modules, isHasty: this.#isHasty }, run.timeLimitMs)
-      .catch(() => null);
+    return this.#pool.run({ options: run, failure, isHasty: this.#isHasty }, run.timeLimitMs).catch(() => null);
   }
 
   #isOver(): boolean {

@@ -2,19 +2,21 @@ import { nodeNames } from '../../base/node-names.ts';
 import { notVoting } from '../../nemesis/faults/memberships.ts';
 import { cutLinks, type PartitionShape } from '../../nemesis/faults/partition-shapes.ts';
 import type { PlannedFault } from '../../nemesis/plan.ts';
-import type { RunOptions } from '../options.ts';
+import { nemesisSpec } from '../../nemesis/spec.ts';
+import type { SystemOptions } from '../../system/tuning.ts';
 import type { Script, ScriptedOperation } from '../script.ts';
+import type { RunSpec } from '../spec/run-spec.ts';
 
-export interface ScriptedRun extends RunOptions {
+export interface ScriptedRun extends RunSpec {
   readonly script: Script;
 }
 
 /** Derives the options for a run that replays the faults and operations in `script`. */
-export function scripted(options: RunOptions, script: Script): ScriptedRun {
+export function scripted(options: RunSpec, script: Script): ScriptedRun {
   const { faults, operations } = script;
   return {
     ...options,
-    nemeses: [...new Set(faults.map(({ nemesis }) => nemesis))],
+    nemeses: [...new Set(faults.map(({ nemesis }) => nemesis))].map((name) => nemesisSpec(name)),
     concurrency: operations.reduce((most, { client }) => Math.max(most, client), 0) + 1,
     readers: 0,
     script,
@@ -23,6 +25,10 @@ export function scripted(options: RunOptions, script: Script): ScriptedRun {
 
 export function withChange(run: ScriptedRun, change: Partial<Script>): ScriptedRun {
   return scripted(run, { ...run.script, ...change });
+}
+
+export function withSystemOptions(run: ScriptedRun, change: SystemOptions): ScriptedRun {
+  return { ...run, system: { ...run.system, options: { ...run.system.options, ...change } } };
 }
 
 /**

@@ -4,19 +4,17 @@ import { type Anomaly, lastLineOf, type Results } from '../../checker/verdict.ts
 import { clientPairs, type Operation, pairOperations } from '../../history/operation.ts';
 import { formatOperation } from '../../history/writer.ts';
 import { planOf } from '../../nemesis/plan.ts';
-import type { SystemDefinition } from '../../system/definition.ts';
 import { convergenceTimeoutMsOf } from '../convergence.ts';
-import type { RunOptions } from '../options.ts';
 import { type ScriptedOperation, wholeEnding } from '../script.ts';
 import { type Renewal, simulateRun, simulateUnjudged } from '../simulation.ts';
-import { loadModules, type UserModules } from '../user-module.ts';
+import type { Definitions } from '../spec/definitions.ts';
+import type { RunSpec } from '../spec/run-spec.ts';
 import { type ScriptedRun, scripted, withChange } from './smaller.ts';
 
 export interface TrialTask {
-  readonly options: RunOptions;
+  readonly options: RunSpec;
   /** The failure to look for, as returned by `failureName`. */
   readonly failure: string;
-  readonly modules: UserModules;
   /**
    * Whether to accept a failure without confirming it. To save CPU time, a run first gets a short convergence timeout, and a short recovery timeout if
    * it looks for `no-recovery`. If this is false and such a timeout may have caused the failure, the run is repeated with the full timeouts.
@@ -50,18 +48,10 @@ export interface Size {
 /** A shortened recovery or convergence timeout that saves CPU time, in milliseconds. Nearly all clusters that recover do so within this time. */
 const soonMs = 5000;
 
-let loading: Promise<SystemDefinition | undefined> | null = null;
-
-/** The worker process's entry point. Executes one run and reports whether it reproduced the failure. */
-export default async function tryRun({
-  options,
-  failure,
-  modules,
-  isHasty = false,
-  renewal,
-}: TrialTask): Promise<Trial> {
-  loading ??= loadModules(modules);
-  const extras = { system: await loading, ...(renewal === undefined ? {} : { renewal }) };
+/** Executes one run and reports whether it reproduced the failure. */
+export default async function tryRun(task: TrialTask, definitions: Definitions): Promise<Trial> {
+  const { options, failure, isHasty = false, renewal } = task;
+  const extras = { ...definitions, ...(renewal === undefined ? {} : { renewal }) };
   const isQuick = failure === 'no-recovery' && options.recoveryTimeoutMs > soonMs;
   const convergenceTimeoutMs = Math.min(soonMs, convergenceTimeoutMsOf(options));
   let { results, operations } = await simulateRun(
@@ -108,7 +98,7 @@ export function seenMs(failure: string, results: Results, history: readonly Oper
 }
 
 export function sizeOf(
-  { nodes, concurrency, readers }: RunOptions,
+  { nodes, concurrency, readers }: RunSpec,
   { faults }: Results,
   history: readonly Operation[],
 ): Size {
@@ -155,10 +145,10 @@ interface FailedScript {
  * times.
  */
 export async function asScript(
-  options: RunOptions,
+  options: RunSpec,
   results: Results,
   history: readonly Operation[],
-  system?: SystemDefinition,
+  definitions: Definitions = {},
 ): Promise<FailedScript | null> {
   const anomaly = failureOf(results);
   const atMs = anomaly === null ? null : seenMs(failureName(anomaly), results, history);
@@ -166,7 +156,7 @@ export async function asScript(
   const noted: ScriptedOperation[] = [];
   const emptyCalls = new Set<ScriptedOperation>();
   const { operations } = await simulateUnjudged(options, {
-    system,
+    ...definitions,
     operationAsked: (operation, isEmptyCall) => {
       noted.push(operation);
       if (isEmptyCall) emptyCalls.add(operation);
@@ -187,7 +177,9 @@ export async function asScript(
     withoutEmptyCalls: withChange(run, {
       operations: inScript(noted.filter((operation) => !emptyCalls.has(operation))),
     }),
-    ...{ failure: failureName(anomaly), sentence: anomaly.sentence, seenMs: atMs },
+    failure: failureName(anomaly),
+    sentence: anomaly.sentence,
+    seenMs: atMs,
   };
 }
 

@@ -1,8 +1,6 @@
 import { UsageError } from '../../base/errors.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
-import { clock } from '../../nemesis/faults/clock.ts';
 import { directory } from '../../nemesis/faults/directory.ts';
-import { disk } from '../../nemesis/faults/disk.ts';
 import { kill } from '../../nemesis/faults/kill.ts';
 import { membership } from '../../nemesis/faults/membership.ts';
 import { network } from '../../nemesis/faults/network.ts';
@@ -10,16 +8,23 @@ import { partition } from '../../nemesis/faults/partition.ts';
 import { pause } from '../../nemesis/faults/pause.ts';
 import { power } from '../../nemesis/faults/power.ts';
 import { transfer } from '../../nemesis/faults/transfer.ts';
-import type { NemesisKind } from '../../nemesis/nemesis.ts';
-import { isModule, nemesisKinds } from '../../nemesis/spec.ts';
-import { drawNodeOptions, drawTiming } from '../../node/drawn-options.ts';
+import {
+  hasSchedule,
+  kindNamed,
+  type NemesisSpec,
+  nemesisKinds,
+  nemesisSpec,
+  parseNemesis,
+} from '../../nemesis/spec.ts';
 import { dependenciesOf, type SystemDefinition } from '../../system/definition.ts';
 import { stepKinds } from '../../system/observer.ts';
 import { broadcast } from '../../workload/catalog/broadcast.ts';
 import { sessions } from '../../workload/catalog/sessions.ts';
-import { workloadsOf } from '../../workload/workloads.ts';
-import { completeOptions, defaultTimeLimitMs, type GivenOptions, type RunOptions } from '../options.ts';
-import { ownBug, ownSystem } from '../own-system.ts';
+import { firstWorkloadOf, workloadNamed, workloadsOf } from '../../workload/workloads.ts';
+import { type FaultSubject, faultsOfDependencies, faultsOfSwarm, withNemesisOptions } from '../spec/default-faults.ts';
+import { type RunRequest, resolveSpec, resolveSystemOptions, systemOverrides } from '../spec/resolve.ts';
+import { plainOptions } from '../spec/run-options.ts';
+import type { RunSpec } from '../spec/run-spec.ts';
 import type { Mix } from './steering.ts';
 
 /**
@@ -29,76 +34,64 @@ import type { Mix } from './steering.ts';
  *
  * By default, the options are derived from the run's `seed`. Pass an earlier run's `mix` to reuse its options with a new seed.
  */
-export function drawOptions(asked: GivenOptions, seed: number, mix: Mix = { faults: seed, others: seed }): RunOptions {
+export function drawSpec(request: RunRequest, seed: number, mix: Mix = { faults: seed, others: seed }): RunSpec {
   const random = seededRandom(mix.others).fork('swarm');
-  const ofFaults = seededRandom(mix.faults).fork('swarm');
-  const own = asked.nemeses?.find((spec) => isModule(spec.replace(/:.*/, '')));
-  if (own !== undefined) {
-    throw new UsageError('bad-option', `--nemesis ${own}: a swarm has no nemeses of your own`, {
-      remedy: 'Make one run at a time: leave out --seeds.',
-    });
-  }
-  const given = withFaultsOfBug(asked, ofFaults.fork('bug'));
-  const system = given.system?.definition ?? ownSystem;
-  const nodeCount = given.nodeCount ?? system.nodes ?? drawNodeCount(ofFaults.fork('nodes'), given);
-  // Timeout, snapshot and limit options apply only to the built-in Raft node.
-  const timing = given.system === undefined ? drawTiming(random, given) : null;
-  const isAlone = ofFaults.fork('alone').integer(1, 6) === 1;
+  const faultRandom = seededRandom(mix.faults).fork('swarm');
+  const given = withFaultsOfBug(request, faultRandom.fork('bug'));
+  const { bug } = systemOverrides(given);
+  const system = given.system.definition;
+  const { swarm, timing } = system.tuning ?? {};
+  const nodeCount = given.nodeCount ?? system.nodes ?? drawNodeCount(faultRandom.fork('nodes'), given);
+  const timed = { ...swarm?.drawTiming(random, given.systemOptions ?? {}), ...given.systemOptions };
+  const subject = { system, nodeCount, options: resolveSystemOptions(given.system, timed) };
+  const isAlone = faultRandom.fork('alone').integer(1, 6) === 1;
   const drawnRate = random.fork('rate').pick(system.program === undefined ? ratesPerS : programRatesPerS);
-  const timeLimitMs =
-    given.timeLimitMs ?? (isAlone || given.nemeses !== undefined ? defaultTimeLimitMs : mixedMs(drawnRate));
-  const kinds = nemesisKinds.filter(
-    (kind) => suits(kind, system) && !(given.leaseClockDrift != null && kind === clock),
-  );
-  const nemeses = [
-    ...(isAlone ? [] : drawLostResponses(ofFaults.fork('lost responses'), system, timeLimitMs)),
-    ...drawNemeses(ofFaults.fork('nemeses'), { system, kinds, nodeCount, timeLimitMs, isAlone }),
+  const isMixed = !isAlone && given.nemeses === undefined;
+  const { rate = drawnRate, timeLimitMs = isMixed ? mixedMs(drawnRate) : plainOptions.timeLimitMs.default } = given;
+  const nemeses = given.nemeses ?? [
+    ...(isAlone ? [] : drawLostResponses(faultRandom.fork('lost responses'), system, timeLimitMs)),
+    ...drawNemeses(faultRandom.fork('nemeses'), subject, timeLimitMs, isAlone),
   ];
-  const rate = given.rate ?? drawnRate;
-  const linkLatencyUs =
-    given.linkLatencyUs ?? drawLinkLatencyUs(random.fork('link latency'), timing?.electionTimeoutMs[0]);
-  const syncLatencyUs = given.syncLatencyUs ?? random.fork('sync latency').pick(syncLatenciesUs);
-  const workload = given.workload ?? (given.bug == null ? drawWorkload(random, system) : ownBug(given.bug).workload);
-  const ofNodes =
-    timing === null
-      ? {}
-      : drawNodeOptions(random, {
-          bug: given.bug ?? null,
-          nemeses: given.nemeses ?? nemeses,
-          opensSessions: workload === sessions.name,
-          messages: (drawnRate * timeLimitMs) / 1000,
-          underWay: (rate * (2 * linkLatencyUs[1] + syncLatencyUs[1])) / 1e6,
-        });
-  const options = completeOptions(
+  const {
+    link = drawLinkLatencyUs(random.fork('link latency'), timing?.(subject.options).electionTimeoutMs[0]),
+    sync = random.fork('sync latency').pick(syncLatenciesUs),
+    read = random.fork('read latency').pick(readLatenciesUs),
+  } = given.latencyUs ?? {};
+  const workload = given.workload?.definition ?? workloadNamed(bug?.workload ?? drawWorkload(random, system));
+  const drawnOptions = swarm?.drawOptions(random, {
+    bug: bug?.name ?? null,
+    workload: workload.name,
+    nemeses,
+    operations: (drawnRate * timeLimitMs) / 1000,
+    inFlight: (rate * (2 * link[1] + sync[1])) / 1e6,
+  });
+  const perNode = random.fork('concurrency').pick(ordersMessages(workload.name) ? [1, 2, 4, 20] : [1, 2, 4]);
+  const spec = resolveSpec(
     {
+      workload: { module: null, definition: workload, options: {} },
+      concurrency: { perNode },
+      ...given,
       nodeCount,
-      workload,
       nemeses,
       timeLimitMs,
       rate,
-      concurrency: { perNode: random.fork('concurrency').pick(ordersMessages(workload) ? [1, 2, 4, 20] : [1, 2, 4]) },
-      ...timing,
-      ...ofNodes,
-      linkLatencyUs,
-      syncLatencyUs,
-      readLatencyUs: random.fork('read latency').pick(readLatenciesUs),
-      ...given,
+      systemOptions: { ...drawnOptions, ...timed },
+      latencyUs: { link, sync, read },
     },
     seed,
   );
-  const undrawn = system.survives?.filter((spec) =>
-    nemesisKinds.some(({ name, draw }) => !draw && spec.split(':')[0] === name),
-  );
-  if (given.nemeses !== undefined || !undrawn?.length) return options;
+  const undrawn = system.survives?.filter((claim) => kindNamed(parseNemesis(claim).name).draw === undefined);
+  if (given.nemeses !== undefined || !undrawn?.length) return spec;
   throw new UsageError('bad-option', `survives: a swarm cannot draw ${undrawn.join(', ')}`, {
     remedy: 'Name the faults with --nemesis, or use --backend docker.',
   });
 }
 
-/** Chooses a workload. The built-in node gets `sessions` more often, because no other workload reaches its limit on sessions. */
 function drawWorkload(random: Random, system: SystemDefinition): string {
-  if (system === ownSystem && random.fork('sessions').integer(1, 10) === 1) return sessions.name;
-  return random.fork('workload').pick(workloadsOf(system)).name;
+  const favored = system.tuning?.swarm?.favoredWorkload;
+  if (favored !== undefined && random.fork('sessions').integer(1, 10) === 1) return favored;
+  const all = workloadsOf(system);
+  return (all.length === 0 ? firstWorkloadOf(system) : random.fork('workload').pick(all)).name;
 }
 
 /**
@@ -114,10 +107,10 @@ function ordersMessages(workload: string): boolean {
  * If the user enabled a planted bug with `--bug` but chose no nemeses, half of the runs get the faults known to expose that bug. Random faults would
  * rarely trigger some of these bugs.
  */
-function withFaultsOfBug(given: GivenOptions, random: Random): GivenOptions {
-  if (given.bug == null || given.nemeses !== undefined || random.integer(1, 2) === 1) return given;
-  const { nemeses, nodeOptions } = ownBug(given.bug);
-  return { nemeses, ...nodeOptions, ...given };
+function withFaultsOfBug(request: RunRequest, random: Random): RunRequest {
+  const { bug, overrides } = systemOverrides(request);
+  if (bug === undefined || request.nemeses !== undefined || random.integer(1, 2) === 1) return request;
+  return { ...request, nemeses: bug.nemeses.map(parseNemesis), systemOptions: overrides };
 }
 
 /**
@@ -129,15 +122,15 @@ function mixedMs(rate: number): number {
 }
 
 /** Chooses the node count, usually three or five. If the user specified nemeses, the count is large enough to support them. */
-function drawNodeCount(random: Random, given: GivenOptions): number {
+function drawNodeCount(random: Random, given: RunRequest): number {
   const sizes = [3, 3, 3, 3, 5, 5, 5, 5, 4, 7, 2, 1];
   const feasible = sizes.filter((nodeCount) => isFeasible({ ...given, nodeCount, nemeses: given.nemeses ?? [] }));
   return random.pick(feasible.length > 0 ? feasible : sizes);
 }
 
-function isFeasible(given: GivenOptions): boolean {
+function isFeasible(given: RunRequest): boolean {
   try {
-    completeOptions(given, 0);
+    resolveSpec(given, 0);
     return true;
   } catch (error) {
     if (error instanceof UsageError) return false;
@@ -178,44 +171,11 @@ const readLatenciesUs = [
 
 /**
  * Chooses the simulated network's latency range, in microseconds. The maximum latency is at most a tenth of the shortest election timeout, because
- * Raft requires message delivery to be much faster than that timeout (Raft paper, section 5.6). For a user's system the timeout is unknown, so 300 ms
- * is assumed. Most real timeouts are longer.
+ * Raft requires message delivery to be much faster than that timeout (Raft paper, section 5.6). If the system does not state it, 300 ms is
+ * assumed. Most real timeouts are longer.
  */
 function drawLinkLatencyUs(random: Random, shortestElectionMs = 300) {
   return random.pick(linkLatenciesUs.filter(([, longestUs]) => 10 * longestUs <= shortestElectionMs * 1000));
-}
-
-/**
- * Whether a swarm may use this nemesis against a system. The system must have the functions that the nemesis needs. If the system has a `survives`
- * list, the nemesis must be on it.
- *
- * Without such a list, every nemesis is allowed except `disk`. That one also requires the system to define `observer.damage`, because many programs
- * store nothing on disk.
- */
-function suits(kind: NemesisKind, system: SystemDefinition): boolean {
-  if (kind.takes !== undefined && system.administration?.[kind.takes] === undefined) return false;
-  if (kind === directory && system.observer?.directories === undefined) return false;
-  if (system.survives === undefined) return kind !== disk || system.observer?.damage !== undefined;
-  return system.survives.some((spec) => spec.split(':')[0] === kind.name);
-}
-
-/**
- * Returns the options that the system's `survives` list fixes for this nemesis. For example, `kill:target=one` gives `{ target: 'one' }`. If the list
- * names the nemesis several times, one entry is drawn. Undefined if that entry has no options.
- */
-function promised({ name }: NemesisKind, { survives = [] }: SystemDefinition, random: Random) {
-  const entries = survives.map((spec) => spec.split(':')).filter(([kind]) => kind === name);
-  const [, ...options] = entries.length === 0 ? [] : random.pick(entries);
-  if (options.length === 0) return undefined;
-  return Object.fromEntries(options.map((option) => option.split('=') as [string, string]));
-}
-
-interface DrawnFaults {
-  readonly system: SystemDefinition;
-  readonly kinds: readonly NemesisKind[];
-  readonly nodeCount: number;
-  readonly timeLimitMs: number;
-  readonly isAlone: boolean;
 }
 
 /**
@@ -231,50 +191,60 @@ interface DrawnFaults {
  */
 function drawNemeses(
   random: Random,
-  { system, kinds, nodeCount, timeLimitMs, isAlone }: DrawnFaults,
-): readonly string[] {
-  // The possible intervals between the starts of consecutive faults. Systems other than the built-in one get longer intervals. They may take a second
-  // or more to elect a leader, so with more frequent faults they would never serve clients.
-  // A lone node, or a Raft cluster of two, stops serving under any fault. It gets few and short faults, or too little would succeed to check it.
+  subject: FaultSubject,
+  timeLimitMs: number,
+  isAlone: boolean,
+): readonly NemesisSpec[] {
+  const { system, nodeCount } = subject;
   const machineCount = nodeCount + dependenciesOf(system).size;
-  const isFragile = nodeCount <= (system === ownSystem ? 2 : 1);
-  const periodsMs = system === ownSystem && !isFragile ? [600, 1200, 2000, 5000] : [2000, 5000];
-  const feasible = kinds.flatMap((kind) => {
-    if (kind.needsSeveralNodes && machineCount < 2) return [];
-    const drawn = kind.draw?.(random.fork(kind.name), machineCount);
-    const fixed = promised(kind, system, random.fork(`survives ${kind.name}`));
-    return drawn === undefined ? [] : [{ kind, options: fixed ?? drawn }];
+  const hasElections = system.tuning?.timing !== undefined;
+  // A lone node, or two that need a majority, stop serving under any fault. They get few and short faults, or too little would succeed to check it.
+  const isFragile = nodeCount <= (hasElections ? 2 : 1);
+  // A system that does not state its timeouts may take a second or more to elect a leader. Under frequent faults it would never serve clients.
+  const periodsMs = hasElections && !isFragile ? [600, 1200, 2000, 5000] : [2000, 5000];
+  const allowed = faultsOfSwarm(subject);
+  const feasible = nemesisKinds.flatMap((kind) => {
+    const claims = allowed.filter(({ name }) => name === kind.name);
+    if (claims.length === 0 || kind.draw === undefined || (kind.needsSeveralNodes && machineCount < 2)) return [];
+    // A claim with options, such as `kill:target=one`, fixes them.
+    const { options } = random.fork(`survives ${kind.name}`).pick(claims);
+    return nemesisSpec(
+      kind.name,
+      Object.keys(options).length > 0 ? options : kind.draw(random.fork(kind.name), machineCount),
+    );
   });
   // Include each nemesis with probability 1/3. The directory nemesis gets only 1/6, because it starts extra clusters from copies of the nodes' data,
   // which is CPU-intensive.
-  const chosen = feasible.filter(({ kind }) => !isAlone && random.integer(1, kind === directory ? 6 : 3) === 1);
+  const chosen = feasible.filter(({ name }) => !isAlone && random.integer(1, name === directory.name ? 6 : 3) === 1);
   if (chosen.length === 0 && feasible.length > 0) chosen.push(random.pick(feasible));
-  const specs = (isFragile ? random.shuffle(chosen).slice(0, 2) : chosen).map(({ kind, options }) => {
-    if (['every', 'for', 'at'].some((name) => name in options)) return specOf(kind.name, options);
+  const specs = (isFragile ? random.shuffle(chosen).slice(0, 2) : chosen).map((spec) => {
+    if (hasSchedule(spec)) return spec;
     // Cap the interval between faults at half the run's duration, so that at least one fault occurs.
     const drawnMs = random.pick(isAlone ? [6000, 10_000, 14_000] : periodsMs);
     const everyMs = Math.min(drawnMs, Math.ceil(timeLimitMs / 2));
     const forMs = (everyMs * random.pick(isFragile ? [5, 10, 30] : [30, 60, 80])) / 100;
-    return specOf(kind.name, { ...options, every: everyMs / 1000, for: forMs / 1000 });
+    return withNemesisOptions(spec, { every: everyMs / 1000, for: forMs / 1000 });
   });
   // Whether faults may deliberately target the leader. This needs at least three nodes and a `status` function to find the leader. The system must
   // also have no `survives` list, which would restrict the faults.
   const canAim = system.status !== undefined && system.survives === undefined && nodeCount > 2;
   const moment = random.integer(1, 12);
-  // Only the built-in system reports its steps, and only its storage and availability are checked from the inside.
-  if (isAlone || !canAim || moment > (system === ownSystem ? 9 : 4)) return specs;
+  // Faults at a node's steps need an observer that reports them, and the commands that cause them.
+  const { changeMembers, transferLeadership } = system.administration ?? {};
+  const hasSteps = [system.observer?.watch, changeMembers, transferLeadership].every((part) => part !== undefined);
+  if (isAlone || !canAim || moment > (hasSteps ? 9 : 4)) return specs;
   if (moment === 9) return drawPlannedChanges(random, timeLimitMs);
   if (moment === 8) {
     const target = random.pick(['leader', 'one', 'all']);
-    return [specOf(power.name, { target, call: random.integer(1, 4), every: 0.6, for: 0.1 })];
+    return [nemesisSpec(power.name, { target, call: random.integer(1, 4), every: 0.6, for: 0.1 })];
   }
   if (moment > 4) return drawStepNemeses(random, specs);
   const ofLeaders = nemesisKinds.filter(({ atLeader }) => atLeader !== undefined);
   const { name, atLeader } = random.integer(1, 2) === 1 ? partition : random.pick(ofLeaders);
-  const spec = specOf(name, { ...atLeader, every: 'election' });
+  const spec = nemesisSpec(name, { ...atLeader, every: 'election' });
   // Combine the leader-targeting nemesis with at most one other. With more, leaders would often be deposed before doing anything. The most likely
   // second nemesis delays or reorders messages, because only then can an old leader's requests arrive after the next leader has taken over.
-  const late = specOf(network.name, { fault: random.pick(['reorder', 'delay']), every: 1.2, for: 0.9 });
+  const late = nemesisSpec(network.name, { fault: random.pick(['reorder', 'delay']), every: 1.2, for: 0.9 });
   return [[spec], [spec, random.pick(specs)], [spec, late]][random.integer(0, 2)] ?? [spec];
 }
 
@@ -282,17 +252,24 @@ function drawNemeses(
  * In a third of the runs, returns a nemesis that loses responses of the system's dependencies, as the default plans of single runs do. Unsafe retries
  * are a common bug of services, and the other nemeses rarely expose them.
  */
-function drawLostResponses(random: Random, system: SystemDefinition, timeLimitMs: number): readonly string[] {
-  const nodes = [...dependenciesOf(system).keys()].join('+');
-  if (nodes === '' || system.survives !== undefined || random.integer(1, 3) > 1) return [];
-  return [specOf(network.name, { fault: 'answers', nodes, every: timeLimitMs / 4000, for: timeLimitMs / 8000 })];
+function drawLostResponses(random: Random, system: SystemDefinition, timeLimitMs: number): readonly NemesisSpec[] {
+  const faults = faultsOfDependencies(system);
+  if (faults === null || random.integer(1, 3) > 1) return [];
+  return [withNemesisOptions(faults.lostResponses, { every: timeLimitMs / 4000, for: timeLimitMs / 8000 })];
 }
 
 /** Chooses leadership transfers or membership changes. In half of the runs, a minority is down most of the time, which leaves a bare majority. */
-function drawPlannedChanges(random: Random, timeLimitMs: number): readonly string[] {
+function drawPlannedChanges(random: Random, timeLimitMs: number): readonly NemesisSpec[] {
   const often = { every: 1.2, for: 0.6 };
-  const changes = [specOf(transfer.name, { hops: random.pick([1, 3]), ...often }), specOf(membership.name, often)];
-  const down = specOf(kill.name, { target: 'minority', every: timeLimitMs / 1000, for: (0.9 * timeLimitMs) / 1000 });
+  const changes = [
+    nemesisSpec(transfer.name, { hops: random.pick([1, 3]), ...often }),
+    nemesisSpec(membership.name, often),
+  ];
+  const down = nemesisSpec(kill.name, {
+    target: 'minority',
+    every: timeLimitMs / 1000,
+    for: (0.9 * timeLimitMs) / 1000,
+  });
   return random.integer(1, 2) === 1 ? [random.pick(changes)] : [random.pick(changes), down];
 }
 
@@ -301,23 +278,20 @@ function drawPlannedChanges(random: Random, timeLimitMs: number): readonly strin
  * restart, do not happen under client load alone, so a second nemesis is added to cause them. If the step is becoming a candidate, half of the runs
  * add leadership transfers, which start an election while the old leader is still running.
  */
-function drawStepNemeses(random: Random, specs: readonly string[]): readonly string[] {
+function drawStepNemeses(random: Random, specs: readonly NemesisSpec[]): readonly NemesisSpec[] {
   const kind = random.pick([kill, power, pause, partition]);
   const step = random.pick(stepKinds);
   // The fault targets either the node taking the step or the leader, which is often waiting for that node.
   const place = random.integer(1, 3) === 1 ? 'leader' : 'one';
   const whom = kind === partition ? { shape: `isolate-${place}` } : { target: place };
-  const spec = specOf(kind.name, { ...whom, every: step, for: random.pick([0.05, 0.2, 1]) });
+  const spec = nemesisSpec(kind.name, { ...whom, every: step, for: random.pick([0.05, 0.2, 1]) });
   const cause = {
-    candidacy: random.integer(1, 2) === 1 ? null : specOf(transfer.name, { hops: 3, every: 1.2, for: 0.6 }),
-    ...{ snapshot: null, change: specOf(membership.name, { every: 1.2, for: 0.6 }) },
-    start: specOf(random.pick([kill, power]).name, { every: 1.2, for: 0.6 }),
-    'catch-up': specOf(partition.name, { shape: 'isolate-one', every: 1.2, for: 0.8 }),
+    candidacy: random.integer(1, 2) === 1 ? null : nemesisSpec(transfer.name, { hops: 3, every: 1.2, for: 0.6 }),
+    snapshot: null,
+    change: nemesisSpec(membership.name, { every: 1.2, for: 0.6 }),
+    start: nemesisSpec(random.pick([kill, power]).name, { every: 1.2, for: 0.6 }),
+    'catch-up': nemesisSpec(partition.name, { shape: 'isolate-one', every: 1.2, for: 0.8 }),
   }[step];
   if (cause !== null) return [spec, cause];
   return random.integer(1, 2) === 1 ? [spec] : [spec, random.pick(specs)];
-}
-
-function specOf(name: string, options: Readonly<Record<string, string | number>>): string {
-  return [name, ...Object.entries(options).map(([option, value]) => `${option}=${value}`)].join(':');
 }

@@ -1,14 +1,15 @@
 import { AbortedError, asChaosError, UsageError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
-import type { GivenOptions, RunOptions } from '../options.ts';
 import { simulationCost } from '../simulation.ts';
 import { SimulationPool } from '../simulation-pool.ts';
-import { drawOptions } from './draw.ts';
+import type { RunRequest } from '../spec/resolve.ts';
+import type { RunSpec } from '../spec/run-spec.ts';
+import { drawSpec } from './draw.ts';
 import { type Mix, Steering } from './steering.ts';
 import type { SwarmRun, SwarmTask } from './worker.ts';
 
 export interface SwarmRequest {
-  readonly given: GivenOptions;
+  readonly given: RunRequest;
   readonly firstSeed: number;
   readonly count: number;
   /** Whether to continue after an invalid run or a harness failure. */
@@ -30,7 +31,7 @@ const waveLength = 50;
 interface Drawn {
   readonly place: number;
   readonly mix: Mix;
-  readonly options: RunOptions;
+  readonly options: RunSpec;
 }
 
 /**
@@ -40,12 +41,12 @@ export async function swarm(request: SwarmRequest): Promise<void> {
   const { given, firstSeed, count, keepGoing, interrupt } = request;
   const pool = new SimulationPool<SwarmTask, SwarmRun>(
     request.worker ?? new URL('./worker.js', import.meta.url),
+    given,
     count,
   );
-  const modules = { system: given.system?.module ?? null, workload: given.workloadModule ?? null, nemeses: [] };
-  const make = async (options: RunOptions, withHistory = false): Promise<SwarmRun> => {
+  const make = async (options: RunSpec, withHistory = false): Promise<SwarmRun> => {
     try {
-      return await pool.run({ options, modules, withHistory }, options.timeLimitMs, request.runLimitMs);
+      return await pool.run({ options, withHistory }, options.timeLimitMs, request.runLimitMs);
     } catch (thrown) {
       const { message, remedy } = asChaosError(thrown, 'its process');
       const summary = remedy === undefined ? message : `${message}. ${remedy}`;
@@ -73,7 +74,7 @@ export async function swarm(request: SwarmRequest): Promise<void> {
     const drawn = Array.from({ length: Math.min(waveLength, count - from) }, (_, more): Drawn => {
       const seed = (firstSeed + from + more) % 2 ** 32;
       const mix = steering.mixOf(seed);
-      return { place: from + more, mix, options: drawOptions(given, seed, mix) };
+      return { place: from + more, mix, options: drawSpec(given, seed, mix) };
     });
     const waiting = drawn.toSorted((a, b) => rankOf(a.options) - rankOf(b.options));
     const ended = new Map<Drawn, SwarmRun>();
@@ -101,7 +102,7 @@ export async function swarm(request: SwarmRequest): Promise<void> {
  * The sort key that orders the runs in a wave, lowest first. Cheap runs go first, because they find nearly as many bugs as expensive ones in less CPU
  * time. Single-node runs go last, because a single node has few ways to fail.
  */
-function rankOf(options: RunOptions): number {
+function rankOf(options: RunSpec): number {
   return options.nodes.length === 1 ? Number.POSITIVE_INFINITY : simulationCost(options);
 }
 
@@ -141,7 +142,7 @@ function firstDifference({ operations: some = [] }: SwarmRun, { operations: othe
   return `. Two more repetitions first differ in operation ${place}: ${found.join(' and ')}`;
 }
 
-function failedRun(options: RunOptions, summary: string): SwarmRun {
+function failedRun(options: RunSpec, summary: string): SwarmRun {
   const nothing = { anomalies: [], historySha256: '', virtualNs: 0, eventCount: 0, fairWindows: 0, reachedStates: [] };
   return { options, valid: null, summary, ...nothing };
 }

@@ -2,21 +2,19 @@ import { hasRestarts, restartsWarning } from '../../checker/health/crashes.ts';
 import { notTriedIn } from '../../checker/health/never-hit.ts';
 import { firstOfEachKind, type Validity } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
-import type { SystemDefinition } from '../../system/definition.ts';
-import type { RunOptions } from '../options.ts';
 import { simulateRun } from '../simulation.ts';
-import { loadModules, type UserModules } from '../user-module.ts';
+import type { Definitions } from '../spec/definitions.ts';
+import type { RunSpec } from '../spec/run-spec.ts';
 
 export interface SwarmTask {
-  readonly options: RunOptions;
-  readonly modules: UserModules;
+  readonly options: RunSpec;
   /** Whether to include the history in the result. */
   readonly withHistory?: boolean;
 }
 
 /** The subset of a run's results that the swarm keeps. */
 export interface SwarmRun {
-  readonly options: RunOptions;
+  readonly options: RunSpec;
   /** The verdict on the run's history. Null if the harness itself failed. */
   readonly valid: Validity | null;
   /** The code of the AbortedError that ended the run, if any. Such a run must not be repeated outside of the pool. */
@@ -40,13 +38,12 @@ export interface SwarmRun {
   readonly operations?: readonly Operation[];
 }
 
-let loading: Promise<SystemDefinition | undefined> | null = null;
-
-/** The worker process's entry point. Executes one swarm run. Rejects if it has no verdict. */
-export default async function runOfSwarm({ options, modules, withHistory = false }: SwarmTask): Promise<SwarmRun> {
-  loading ??= loadModules(modules);
-  const system = await loading;
-  const { operations, results, ...run } = await simulateRun(options, { system });
+/** Executes one run of a swarm. Rejects if it has no verdict. */
+export default async function runOfSwarm(
+  { options, withHistory = false }: SwarmTask,
+  definitions: Definitions,
+): Promise<SwarmRun> {
+  const { operations, results, ...run } = await simulateRun(options, definitions);
   const { valid, summary, faults } = results;
   const tookEffect = (kind: string) => faults.some(({ nemesis, effective }) => nemesis === kind && effective);
   return {

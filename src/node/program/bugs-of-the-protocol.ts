@@ -69,7 +69,7 @@ const forgottenVote: ProtocolBug = {
   workload: 'broadcast',
   // Two nodes must become candidates almost simultaneously, so use a narrow election timeout range.
   nemeses: ['kill:target=leader:every=3:for=1'],
-  nodeOptions: { electionTimeoutMs: [300, 305] },
+  options: { 'election-timeout': '300ms..305ms' },
   plant: (step) => (state, event) => {
     const append = event.type === 'receive' && event.message.kind === 'append-entries' ? event.message : null;
     if (append !== null && state.role.name === 'leader' && append.term === state.term) return { state, effects: [] };
@@ -137,7 +137,7 @@ const forgetfulSnapshot: ProtocolBug = {
   summary: 'a node that goes on from a snapshot takes the entry after it for one that the snapshot covers',
   workload: 'broadcast',
   nemeses: ['kill', 'membership'],
-  nodeOptions: { snapshotEvery: 200 },
+  options: { 'snapshot-every': '200' },
   plant: (step) => (state, event) => {
     const next = step(state, event);
     const { logStart, commitIndex } = state;
@@ -265,9 +265,5 @@ export interface BugDescription {
   readonly workload: string;
   readonly nemeses: readonly string[];
   /** Node options that make the bug more likely to appear. User-specified options take precedence. */
-  readonly nodeOptions?: {
-    readonly electionTimeoutMs?: readonly [lowest: number, highest: number];
-    readonly snapshotEvery?: number;
-    readonly leaseClockDrift?: number;
-  };
+  readonly options?: Readonly<Record<string, string>>;
 }

@@ -159,7 +159,7 @@ const staleSnapshot: SnapshotBug = {
     'a snapshot has the map as it was at the snapshot before, so a node that is restarted lacks the changes since then',
   workload: 'set',
   nemeses: ['kill:every=4:for=1'],
-  nodeOptions: { snapshotEvery: 50 },
+  options: { 'snapshot-every': '50' },
   plant: (state) => {
     let copied: Snapshot['values'] = [];
     return {
@@ -192,7 +192,7 @@ const wallClockLease: ClockBug = {
     'a leader measures its lease by the wall clock, so it answers reads for too long after that clock jumps back',
   workload: 'register',
   nemeses: ['clock:fault=jump:target=all:every=4:for=2', 'partition:shape=isolate-leader:every=4:for=2'],
-  nodeOptions: { leaseClockDrift: 0.1 },
+  options: { 'lease-clock-drift': '0.1' },
   plant: (step, clock) => {
     let untilWallMs = 0;
     return (state, event) => {

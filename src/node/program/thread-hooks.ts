@@ -4,7 +4,7 @@ import type { ProtocolHooks } from '../../raft/member.ts';
 import { protocolHooks } from './node.ts';
 import type { NodeSettings } from './settings.ts';
 
-/** With `--thread`, the library calls this in its thread, where the trace is written and protocol bugs are planted. */
+/** With `--option thread=true`, the library calls this in its thread, where the trace is written and protocol bugs are planted. */
 export function createHooks(settings: NodeSettings, clock: Clock): ProtocolHooks {
   const trace = { nowNs: () => clock.nowNs(), append: batchedAppender(`${settings.dataDirectory}/trace.jsonl`) };
   return protocolHooks(settings, { clock, trace, watch: null });

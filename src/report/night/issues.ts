@@ -118,7 +118,7 @@ async function request({ api, name, token }: Repository, method: string, path: s
     }
   } catch (thrown) {
     throw new ChaosError('no-github', asChaosError(thrown, `${method} ${address}`).message, {
-      remedy: 'Run `raft-chaos issues` again with the folder of the night.',
+      remedy: 'Run `raft-chaos nightly issues` again with the folder of the night.',
       cause: thrown,
     });
   }

@@ -209,7 +209,7 @@ ${commandToCopy(`${id}-command`, id, text)}
 }
 
 function bisectCommand(run: string, good: string): string {
-  return `raft-chaos bisect ${shellWord(run)} --good ${shellWord(good.slice(0, 10))}`;
+  return `raft-chaos nightly bisect ${shellWord(run)} --good ${shellWord(good.slice(0, 10))}`;
 }
 
 /** Lists the tests that hit this failure, with links to their run reports. */

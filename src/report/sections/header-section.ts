@@ -1,8 +1,9 @@
 import { formatCount, formatDuration, shortened } from '../../base/figures.ts';
+import { formatPairs } from '../../base/options.ts';
 import { type Results, unjudged, type Validity } from '../../checker/verdict.ts';
-import { planInWords } from '../../controller/default-plans.ts';
-import { withOptions } from '../../controller/run-command.ts';
 import type { TestRecord } from '../../controller/run-folder.ts';
+import { describePlan } from '../../controller/spec/plans.ts';
+import { formatNemesis } from '../../nemesis/spec.ts';
 import { commandToCopy } from '../command.ts';
 import { formatMoment, verdictWord } from '../format.ts';
 import { type Html, html, type Part } from '../html.ts';
@@ -26,11 +27,10 @@ export function verdictSign(valid: Validity): string {
 export function headerSection(run: RunData, pairs: readonly ClientOperation[]): Html {
   const { test, results } = run;
   const { options } = test;
-  const { options: given = {}, promise = null } = options.foreign ?? {};
-  const ownOptions = Object.entries(given)
-    .map(([name, value]) => `${name}=${value}`)
-    .join(', ');
-  const heading = `${options.workload} on ${options.system}`;
+  const { system, workload } = options;
+  const promise = system.guarantee;
+  const ownOptions = system.overridden.map((name) => `${name}=${system.options[name]}`).join(', ');
+  const heading = `${workload.name} on ${system.name}`;
   return html`<header class="top ${verdictClass(results.valid)}">
 <p class="brand">raft-chaos · <span>${test.name}</span> · <span>${test.runId}</span></p>
 <h1>${verdictBadge(results.valid)} <span>${heading}</span></h1>
@@ -40,11 +40,11 @@ ${notJudged(results)}
 ${fact('System', systemInWords(test))}
 ${ownOptions !== '' && fact('System options', ownOptions)}
 ${promise !== null && fact('Expected promise', promise)}
-${fact('Workload', withOptions(options.workload, options))}
+${fact('Workload', [workload.name, ...formatPairs(workload.options)].join(':'))}
 ${fact('Nodes', `${options.nodes.length}: ${options.nodes.join(' ')}`)}
 ${fact('Backend', options.backend)}
-${options.plan !== undefined && fact('Plan', planInWords(options.plan))}
-${fact('Nemeses', options.nemeses.length === 0 ? 'none' : options.nemeses.join(', '))}
+${options.plan !== undefined && fact('Plan', describePlan(options.plan))}
+${fact('Nemeses', options.nemeses.length === 0 ? 'none' : options.nemeses.map(formatNemesis).join(', '))}
 ${fact('Seed', String(options.seed))}
 ${fact('Duration', duration(run))}
 ${fact('Operations', formatCount(pairs.length))}
@@ -68,7 +68,7 @@ function notJudged(results: Results): Part {
 
 function systemInWords({ options, cluster }: TestRecord): string {
   const version = cluster['systemVersion'];
-  return typeof version === 'string' ? `${options.system} ${shortened(version, 60)}` : options.system;
+  return typeof version === 'string' ? `${options.system.name} ${shortened(version, 60)}` : options.system.name;
 }
 
 /** Renders a name-value pair for a list with the CSS class `facts`. */

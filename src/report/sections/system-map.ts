@@ -34,9 +34,9 @@ interface Box {
 export function systemMap({ test, operations }: RunData, timeline: Timeline): Part {
   const connections = connectionsIn(operations);
   if (connections.length === 0) return null;
-  const { nodes, foreign } = test.options;
+  const { nodes, system } = test.options;
   const outside = [...new Set(connections.flatMap(({ to, isOutside }) => (isOutside ? [to] : [])))];
-  const needed = [...(foreign?.dependencies ?? []), ...outside];
+  const needed = [...system.dependencies, ...outside];
   const height = Math.max(nodes.length, needed.length) * rowHeight;
   const column = (names: readonly string[], x: number): readonly Box[] => {
     const width = Math.max(...names.map((name) => name.length), 8) * charWidth + 20;

@@ -7,6 +7,7 @@ import type { FaultRecord, Results } from '../../checker/verdict.ts';
 import type { SuccessTally } from '../../controller/night/record.ts';
 import { runFiles } from '../../controller/run-folder.ts';
 import type { ListedRun } from '../../controller/run-list.ts';
+import { formatNemesis } from '../../nemesis/spec.ts';
 import { renderDocument } from '../document.ts';
 import { formatTime, previewValue } from '../format.ts';
 import { type Html, html, type Part } from '../html.ts';
@@ -69,14 +70,15 @@ function section(title: string, rows: readonly Row[], none: string): Html {
 function differences(runs: Two<ComparedRun>): readonly Row[] {
   const settings = both(runs, ({ run: { test } }) => {
     if (test === null) return new Map<string, string>();
-    return new Map(leaves({ ...test.options, systemVersion: test.cluster['systemVersion'], versions: test.versions }));
+    const options = { ...test.options, nemeses: test.options.nemeses.map(formatNemesis) };
+    return new Map(leaves({ ...options, systemVersion: test.cluster['systemVersion'], versions: test.versions }));
   });
   return namesOf(both(settings, (each) => [...each.keys()]))
     .map((name) => ({ name, values: both(settings, (each) => each.get(name) ?? '–') }))
     .filter(({ values: [a, b] }) => a !== b);
 }
 
-/** Flattens nested options into a list with dotted names such as `timing.heartbeatIntervalMs`. */
+/** Flattens nested options into a list with dotted names such as `workload.name`. */
 function leaves(value: Readonly<Record<string, unknown>>, above = ''): readonly (readonly [string, string])[] {
   return Object.entries(value).flatMap(([name, part]) => {
     if (isRecord(part)) return leaves(part, `${above}${name}.`);

@@ -5,6 +5,7 @@ import { recentSeconds } from '../../controller/live-run.ts';
 import { runFiles } from '../../controller/run-folder.ts';
 import type { ListedRun } from '../../controller/run-list.ts';
 import type { OperationCounts } from '../../controller/run-tally.ts';
+import { formatNemesis } from '../../nemesis/spec.ts';
 import { renderDocument } from '../document.ts';
 import { formatMoment, verdictWord } from '../format.ts';
 import { type Html, html, linkTo, type Part } from '../html.ts';
@@ -107,14 +108,14 @@ export function addressOf(path: string): string {
 
 /** The workload and the system, such as `register on redis`. */
 export function titleOf({ test, path }: ListedRun): string {
-  return test === null ? path : `${test.options.workload} on ${test.options.system}`;
+  return test === null ? path : `${test.options.workload.name} on ${test.options.system.name}`;
 }
 
 /** The main options, such as `5 nodes · docker · partition, kill · seed 7`. */
 function optionsInWords({ test }: ListedRun): string {
   if (test === null) return '';
   const { nodes, backend, nemeses, seed, bug } = test.options;
-  const faults = nemeses.length === 0 ? 'no faults' : nemeses.join(', ');
+  const faults = nemeses.length === 0 ? 'no faults' : nemeses.map(formatNemesis).join(', ');
   const parts = [plural(nodes.length, 'node'), backend, faults, `seed ${seed}`];
   return [...parts, ...(bug === null ? [] : [`planted bug ${bug}`])].join(' · ');
 }

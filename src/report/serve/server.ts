@@ -16,6 +16,7 @@ import { nightFiles } from '../../controller/night/night-folder.ts';
 import type { PastNight } from '../../controller/night/record.ts';
 import { readResults, runFiles } from '../../controller/run-folder.ts';
 import type { ListedRun } from '../../controller/run-list.ts';
+import { formatNemesis } from '../../nemesis/spec.ts';
 import { renderDocument } from '../document.ts';
 import { type Html, html, type Part } from '../html.ts';
 import { nightsTable } from '../night/trends-section.ts';
@@ -201,7 +202,7 @@ function runRows(runs: readonly ListedRun[]): readonly Html[] {
     const { nemeses = [], nodes = [], backend = '', seed = '', bug = null } = test?.options ?? {};
     return html`<tr data-verdict="${name}"><td><input type="checkbox" value="${path}" aria-label="Compare ${titleOf(run)}, ${startInWords(run)}"></td>
 <td class="nowrap ${name}">${words}</td><td class="wide">${titleWithLink(run)}${bug !== null && html` <span class="note">planted bug ${bug}</span>`}<span class="sentence">${shortened(run.summary, mostSentence)}</span>${remedy(run)}</td>
-<td class="faults">${nemeses.length === 0 ? 'none' : nemeses.join(', ')}</td><td class="num" data-label="nodes">${nodes.length}</td><td>${backend}</td><td class="when">${startInWords(run)} <span class="note">seed ${seed}</span></td></tr>
+<td class="faults">${nemeses.length === 0 ? 'none' : nemeses.map(formatNemesis).join(', ')}</td><td class="num" data-label="nodes">${nodes.length}</td><td>${backend}</td><td class="when">${startInWords(run)} <span class="note">seed ${seed}</span></td></tr>
 `;
   });
 }

@@ -1,8 +1,8 @@
 import { isRecord } from '../../base/value-checks.ts';
 import type { NodeCrashValue } from '../../checker/health/crashes.ts';
 import { MergedTraces } from '../../controller/merged-traces.ts';
-import { machinesOf } from '../../controller/options.ts';
-import { traceObserverOf } from '../../controller/own-system.ts';
+import { traceObserverOf } from '../../controller/spec/definitions.ts';
+import { machinesOf } from '../../controller/spec/run-spec.ts';
 import type { Focus, Story, StoryStep } from '../../system/story.ts';
 import type { RunData } from '../input.ts';
 import { focusOf } from './focus.ts';
@@ -23,7 +23,9 @@ export async function readSteps(folder: string, run: RunData, focus: Focus): Pro
   const traces = new MergedTraces(folder, run.test, observer);
   if (traces.nodes.length === 0) return null;
   const isExact = options.backend === 'sim';
-  const storyteller = new Storyteller(focus, (tell) => observer.explain(focus, machinesOf(options), isExact, tell));
+  const storyteller = new Storyteller(focus, (tell) =>
+    observer.explain(focus, machinesOf(options), isExact, tell, options.system.options),
+  );
   // Real nodes' clocks differ slightly, so process each history event only after the trace lines of the following `delayNs`. Responses are checked
   // against the nodes' traced state. Without the delay, a correct response could seem to come before the state change that justifies it.
   const delayNs = isExact ? 0 : clockErrorNs;

@@ -104,7 +104,7 @@ export function disturbedNight(): Night {
       {
         code: 'ENOSPC',
         sentence: 'The history of a run could not be written: no space left on the device.',
-        remedy: 'Free some space, for example with `raft-chaos clean`.',
+        remedy: 'Free some space, for example with `raft-chaos doctor clean`.',
         runs: 12,
         tests: names.slice(20),
       },

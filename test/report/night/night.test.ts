@@ -30,7 +30,7 @@ describe('a night with failures', () => {
       'Last night without it 2026-12-15 at commit 9be1f04c7d',
       'A fix is 99 % certain after 24 clean runs in a row',
       'raft-chaos run --system redis',
-      'raft-chaos bisect ../robust/20261218/runs/redis-register-3-nodes-partition-docker/',
+      'raft-chaos nightly bisect ../robust/20261218/runs/redis-register-3-nodes-partition-docker/',
       'raft broadcast: ack-early 2 of 400 runs new',
       'Runs without a verdict',
       'All 26 tests',
@@ -42,7 +42,7 @@ describe('a night with failures', () => {
   });
 
   it('does not offer to find the commit of a planted bug', () => {
-    expect(text.match(/raft-chaos bisect/g)).toHaveLength(1);
+    expect(text.match(/raft-chaos nightly bisect/g)).toHaveLength(1);
   });
 
   it('has the same results in junit.xml: failures, and errors for unjudged tests', () => {
@@ -70,7 +70,7 @@ describe('a night of disturbances', () => {
   it('blames no system, and suggests remedies', () => {
     const text = textOf(disturbedNight());
     expect(text).toContain('72 runs could not be checked.');
-    expect(text).toContain('Free some space, for example with `raft-chaos clean`.');
+    expect(text).toContain('Free some space, for example with `raft-chaos doctor clean`.');
     expect(text).not.toContain('What broke');
     expect(renderNightJunit(disturbedNight())).toContain('tests="24" failures="0" errors="24"');
     expect(renderNightSummary(disturbedNight())).toContain('- 12 runs: The image redis:8.4 could not be pulled');

@@ -4,14 +4,14 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { describe, expect, it } from 'vitest';
-import { completeOptions } from '../../../src/controller/options.ts';
 import { simulateRun } from '../../../src/controller/simulation.ts';
-import { loadSystem } from '../../../src/controller/user-module.ts';
+import { loadSystem } from '../../../src/controller/spec/user-module.ts';
 import { findPrograms } from '../../../src/simulator/databases/postgres/installed/programs.ts';
 import { virtualSql } from '../../../src/simulator/databases/postgres/installed/virtual-sql.ts';
 import { isLong } from '../../support/long.ts';
 import { needsPostgres } from '../../support/needs.ts';
 import { besidePostgres } from '../../support/postgres-world.ts';
+import { specOf } from '../../support/spec.ts';
 
 const programAt = (name: string): string => join(import.meta.dirname, 'programs', name);
 
@@ -84,9 +84,9 @@ describe.skipIf(!needsPostgres())('an installed server', () => {
   it.runIf(isLong)('finds the counts that the example loses, and none with FOR UPDATE', async () => {
     const system = await loadSystem(join(import.meta.dirname, '../../../examples/counts.ts'));
     const run = (read: string) => {
-      const load = { timeLimitMs: 3000, rate: 60, linkLatencyUs: [5000, 10_000] } as const;
+      const load = { timeLimitMs: 3000, rate: 60, latencyUs: { link: [5000, 10_000] } } as const;
       const given = { backend: 'sim', system, systemOptions: { read }, nemeses: ['kill:nodes=db'], ...load } as const;
-      return simulateRun(completeOptions(given, 1), { system: system.definition });
+      return simulateRun(specOf(given, 1), { system: system.definition });
     };
     expect((await run('plain')).results.anomalies.map(({ kind }) => kind)).toContain('out-of-bounds');
     const locked = await run('for-update');

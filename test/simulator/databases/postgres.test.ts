@@ -1,13 +1,13 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { completeOptions } from '../../../src/controller/options.ts';
 import { simulateRun } from '../../../src/controller/simulation.ts';
-import { preparedSystem } from '../../../src/controller/user-module.ts';
+import { preparedSystem } from '../../../src/controller/spec/user-module.ts';
 import { postgres } from '../../../src/simulator/databases/postgres.ts';
 import type { SystemDefinition } from '../../../src/system/definition.ts';
 import { withProgramFiles } from '../../support/hosted-world.ts';
 import { isLong } from '../../support/long.ts';
 import { besidePostgres } from '../../support/postgres-world.ts';
+import { specOf } from '../../support/spec.ts';
 
 const clients = join(import.meta.dirname, 'programs/clients.mjs');
 
@@ -89,7 +89,7 @@ it.runIf(isLong)('warns in the verdict that races were not tried, and gives no v
         clients: { 'unique-ids': (node) => ({ generate: () => node.get(`/${encodeURIComponent(sql)}`) }) },
       };
       const system = await preparedSystem(definition, definition.name, null);
-      return simulateRun(completeOptions({ backend: 'sim', system, nemeses: [], timeLimitMs: 1000 }, 1), {
+      return simulateRun(specOf({ backend: 'sim', system, nemeses: [], timeLimitMs: 1000 }, 1), {
         system: system.definition,
       });
     };

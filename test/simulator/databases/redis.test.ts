@@ -1,13 +1,13 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { completeOptions } from '../../../src/controller/options.ts';
 import { simulateRun } from '../../../src/controller/simulation.ts';
-import { loadSystem } from '../../../src/controller/user-module.ts';
+import { loadSystem } from '../../../src/controller/spec/user-module.ts';
 import { redis } from '../../../src/simulator/databases/redis.ts';
 import { memoryWorld } from '../../../src/simulator/world/world.ts';
 import type { SimulatedMachine } from '../../../src/system/definition.ts';
 import { isLong } from '../../support/long.ts';
 import { needsSimulatedRedis } from '../../support/needs.ts';
+import { specOf } from '../../support/spec.ts';
 
 /** A machine with a Redis server, and one that sends commands to it. */
 function cacheWorld(settings: Readonly<Record<string, string>> = {}) {
@@ -158,7 +158,7 @@ describe.skipIf(!needsSimulatedRedis())('redis() in a simulation', () => {
   it('keeps what it has acknowledged to ioredis, in the same way again', async () => {
     const system = await loadSystem(join(import.meta.dirname, '../../support/cache.ts'));
     const nemeses = ['power:every=1:for=0.3', 'kill:every=2:for=0.3'];
-    const options = completeOptions({ backend: 'sim', system, timeLimitMs: 2000, rate: 50, nemeses }, 1);
+    const options = specOf({ backend: 'sim', system, timeLimitMs: 2000, rate: 50, nemeses }, 1);
     const once = () => simulateRun(options, { system: system.definition });
     const run = await once();
     expect(run.results.valid, run.results.summary).toBe(true);

@@ -48,7 +48,7 @@ export async function removeCluster(
         removed.delete(Id);
         say(
           `the Docker engine does not remove the empty network ${Name} (${engineMessage(obstacle)}). ` +
-            'Restart the engine, then run `raft-chaos clean`.',
+            'Restart the engine, then run `raft-chaos doctor clean`.',
         );
       }
       return [...removed.values()];
@@ -107,7 +107,7 @@ export async function removeFromEngines(
   });
 }
 
-const remedy = 'Remove the rest later with `raft-chaos clean`, and with the --engines of the run.';
+const remedy = 'Remove the rest later with `raft-chaos doctor clean`, and with the --engines of the run.';
 
 function notRemoved(
   containers: readonly Docker.ContainerInfo[],

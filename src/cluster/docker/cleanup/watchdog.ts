@@ -14,7 +14,7 @@ import type { GuardedCluster } from './watchdog-link.ts';
  */
 const lateMs = 3_000;
 const retryMs = 200;
-/** The cleanup timeout, in milliseconds. `raft-chaos clean` can remove the rest later. */
+/** The cleanup timeout, in milliseconds. `raft-chaos doctor clean` can remove the rest later. */
 const giveUpMs = 120_000;
 
 // Ignore signals sent to the controller's process group, because the watchdog must outlive the controller.

@@ -50,7 +50,7 @@ export async function findServices(
       'project-in-use',
       `the run ${taken.Labels[labelNames.run]} is testing the project ${project}`,
       {
-        remedy: 'Wait for its end. If its controller is dead, `raft-chaos clean` removes what is left of it.',
+        remedy: 'Wait for its end. If its controller is dead, `raft-chaos doctor clean` removes what is left of it.',
       },
     );
   }

@@ -1,0 +1,20 @@
+import type { CheckOptions } from './check-options.ts';
+import type { ChaosOptions, NightlyOptions, ReplayOptions, ShrinkOptions } from './options.ts';
+
+/**
+ * A project's default options. Those at the top apply to every command that has the option, and those under a command's name only to that command.
+ * The command line and environment variables such as `RAFT_CHAOS_TIME_LIMIT` override both.
+ */
+export interface Config extends Omit<ChaosOptions, 'shrink'>, Pick<NightlyOptions, 'ledger' | 'nightsDir'> {
+  readonly run?: ChaosOptions;
+  readonly nightly?: NightlyOptions;
+  readonly check?: CheckOptions;
+  readonly replay?: ReplayOptions;
+  /** The options of the command, or the option of `run`. */
+  readonly shrink?: ShrinkOptions | ChaosOptions['shrink'];
+}
+
+/** Defines the options in `raft-chaos.config.ts`: `export default defineConfig({ ... })`. */
+export function defineConfig(config: Config): Config {
+  return config;
+}

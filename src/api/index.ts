@@ -1,0 +1,124 @@
+import { ChaosError } from '../base/errors.ts';
+import { Interrupt } from '../base/interrupt.ts';
+import { visibleLines } from '../base/shown-text.ts';
+import type { ApiCall } from './call.ts';
+import type { ChaosResult } from './chaos-result.ts';
+import type { CheckResult } from './check.ts';
+import type { CheckOptions } from './check-options.ts';
+import type { NightlyResult } from './nightly-result.ts';
+import type { ChaosOptions, NightlyOptions, ReplayOptions, ShrinkOptions } from './options.ts';
+import type { ProgressEvent } from './progress.ts';
+import type { ReplayResult } from './replay.ts';
+import type { RunsResult } from './run.ts';
+import type { ShrinkResult } from './shrink.ts';
+
+/* The public functions. They load the harness only when called, because files that merely define a system do not need it. */
+
+/** The options that every function of the API takes. */
+export interface CallOptions {
+  /**
+   * Stops the call like the first Ctrl-C: a run heals its faults and checks the history so far, and is never valid. The promise resolves to what
+   * was done until then. `check` has no partial result, and rejects.
+   */
+  readonly signal?: AbortSignal | undefined;
+  readonly onProgress?: ((event: ProgressEvent) => void) | undefined;
+}
+
+/**
+ * Starts a cluster, runs clients while injecting faults, and checks the history, like `raft-chaos run`. With `seeds` above 1 it runs a swarm and
+ * shrinks the first failure, unless `backend` names Docker or the system cannot be simulated. Rejects with a ChaosError if an option is invalid, or
+ * if the harness fails before an anomaly is found.
+ */
+export async function runChaos({
+  signal,
+  onProgress,
+  ...options
+}: ChaosOptions & CallOptions = {}): Promise<ChaosResult> {
+  const caller = callerOf(runChaos);
+  const details = await call<RunsResult>({ name: 'run', options }, { signal, onProgress }, caller);
+  const { summarize } = await import('./chaos-result.ts');
+  const { error, explanation, ...summary } = summarize(details);
+  if (error !== null) throw forTestRunners(error, caller);
+  const assertValid = (): void => {
+    if (summary.valid === true) return;
+    const failure = new ChaosError(summary.valid === false ? 'invalid' : 'unknown', explanation);
+    throw forTestRunners(Object.assign(failure, { shrunk: summary.shrunk }), callerOf(assertValid));
+  };
+  return { ...summary, details, assertValid };
+}
+
+/** Replays the run in `folder`, like `raft-chaos replay`. Rejects with a ChaosError if the folder holds no run, or its code is not given. */
+export function replay(
+  folder: string,
+  { signal, onProgress, ...options }: ReplayOptions & CallOptions = {},
+): Promise<ReplayResult> {
+  return call({ name: 'replay', path: folder, options }, { signal, onProgress }, callerOf(replay));
+}
+
+/** Shrinks a stored run or a history file, like `raft-chaos shrink`. Rejects with a ChaosError unless it is invalid. */
+export function shrink(
+  path: string,
+  { signal, onProgress, ...options }: ShrinkOptions & CallOptions = {},
+): Promise<ShrinkResult> {
+  return call({ name: 'shrink', path, options }, { signal, onProgress }, callerOf(shrink));
+}
+
+/** Checks a stored run or a history file, like `raft-chaos check`. Rejects with a ChaosError if it cannot be read. */
+export function check(
+  path: string,
+  { signal, onProgress, ...options }: CheckOptions & CallOptions = {},
+): Promise<CheckResult> {
+  return call({ name: 'check', path, options }, { signal, onProgress }, callerOf(check));
+}
+
+/** Runs tests until the time budget ends and groups their failures, like `raft-chaos nightly`. Definitions must be given as paths of modules. */
+export function nightly({ signal, onProgress, ...options }: NightlyOptions & CallOptions = {}): Promise<NightlyResult> {
+  return call({ name: 'nightly', options }, { signal, onProgress }, callerOf(nightly));
+}
+
+async function call<Result>(task: ApiCall, { signal, onProgress }: CallOptions, caller: string): Promise<Result> {
+  signal?.throwIfAborted();
+  const interrupt = new Interrupt();
+  // A check cannot stop gracefully.
+  const stop = (): void => (task.name === 'check' ? interrupt.force() : interrupt.request());
+  signal?.addEventListener('abort', stop);
+  const context = { interrupt, emit: onProgress ?? (() => undefined) };
+  try {
+    if (!canBeSent(task)) return (await (await import('./worker.ts')).default(task, context)) as Result;
+    // In a subprocess, the tested code cannot block or end the test runner.
+    const { Subprocess } = await import('../base/subprocess/subprocess.ts');
+    const subprocess = new Subprocess({ execArgv: [] });
+    return await subprocess
+      .call<Result, ProgressEvent>(new URL('./worker.js', import.meta.url), task, context)
+      .finally(() => subprocess.end());
+  } catch (thrown) {
+    throw thrown instanceof ChaosError ? forTestRunners(thrown, caller) : thrown;
+  } finally {
+    signal?.removeEventListener('abort', stop);
+  }
+}
+
+/** Definitions have functions, which cannot be sent to another process. */
+function canBeSent(task: ApiCall): boolean {
+  try {
+    structuredClone(task);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Test runners show only an error's message and the first line of its stack. This appends the remedy, and makes the stack start in the test. */
+function forTestRunners(error: ChaosError, caller: string): ChaosError {
+  const { message, remedy } = error;
+  error.message = visibleLines(remedy === undefined ? message : `${message}\n${remedy}`);
+  error.stack = `${error.name}: ${error.message}\n${caller}`;
+  return error;
+}
+
+/** Returns the current stack trace, beginning with the function that called `callee`. */
+function callerOf(callee: (...values: never[]) => unknown): string {
+  const holder = { stack: '' };
+  Error.captureStackTrace(holder, callee);
+  return holder.stack.replace(/^.*\n/, '');
+}

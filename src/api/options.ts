@@ -1,0 +1,169 @@
+import * as v from 'valibot';
+import {
+  booleanType,
+  durationType,
+  type InputOf,
+  integerType,
+  type OptionTable,
+  type OptionType,
+  optionNames,
+  stringType,
+} from '../base/options.ts';
+import { isRecord } from '../base/value-checks.ts';
+import type { Shard } from '../controller/night/plan.ts';
+import { codeOptions, type RunOptions, runOptions } from '../controller/spec/run-options.ts';
+import { checkOptions, historyOptions } from './check-options.ts';
+
+/* The options of the API's functions, and of the commands that call them. */
+
+export const runsDirOption = {
+  runsDir: { name: 'runsDir', type: stringType('directory'), description: 'where runs are stored', default: 'runs' },
+} as const satisfies OptionTable;
+
+export const seriesOptions = {
+  seeds: {
+    name: 'seeds',
+    type: integerType(1, 1_000_000),
+    description: 'the number of runs, with consecutive seeds; simulated runs form a swarm',
+    default: 1,
+  },
+  keepGoing: { name: 'keepGoing', type: booleanType, description: 'continue a swarm after a failure', default: false },
+  shrinkMs: {
+    name: 'shrink',
+    type: durationType(0),
+    description: 'how long a swarm may shrink its first invalid run; 0 to skip it',
+    default: 60_000,
+  },
+  keepCluster: {
+    name: 'keep',
+    type: booleanType,
+    description: 'leave the containers running if the run is not valid',
+    default: false,
+    backend: 'docker',
+  },
+  ...runsDirOption,
+} as const satisfies OptionTable;
+
+export const runCommandOptions = { ...runOptions, ...seriesOptions };
+
+/** The options of `raft-chaos run`, in camel case, such as `timeLimit: '10s'`. Numeric durations are in seconds. */
+export type ChaosOptions = InputOf<typeof runCommandOptions>;
+
+/** The code of a stored run. It is loaded only if the user names it, because the run's folder may come from a stranger. */
+export const storedCodeOptions = {
+  system: { name: 'system', type: codeOptions.system.type, description: "the run's system, if it is user-defined" },
+  workload: {
+    name: 'workload',
+    type: codeOptions.workload.type,
+    description: "the run's workload, if it is user-defined",
+  },
+  nemeses: { name: 'nemesis', type: codeOptions.nemeses.type, description: "the run's user-defined nemeses" },
+} as const satisfies OptionTable;
+
+export const replayOptions = {
+  ...storedCodeOptions,
+  times: { name: 'times', type: integerType(1, 10_000), description: 'the number of replays', default: 1 },
+  ...runsDirOption,
+} as const satisfies OptionTable;
+
+export type ReplayOptions = InputOf<typeof replayOptions>;
+
+export const shrinkOptions = {
+  budgetMs: { name: 'budget', type: durationType(0), description: 'how long to search', default: 120_000 },
+  ...storedCodeOptions,
+  ...runsDirOption,
+  ...historyOptions,
+} as const satisfies OptionTable;
+
+export type ShrinkOptions = InputOf<typeof shrinkOptions>;
+
+/** The options of a nightly run's tests. An array holds alternatives, and each combination of them is one test. */
+export type Matrix = { readonly [Name in keyof RunOptions]?: RunOptions[Name] | readonly RunOptions[Name][] };
+
+const testsType: OptionType<string | readonly Matrix[], readonly Matrix[]> = {
+  placeholder: 'json',
+  expected: 'a list of at least one test, such as [{ "workload": ["register", "append"], "nodes": [3, 5] }]',
+  input: v.custom(() => true),
+  value: v.pipe(v.array(v.custom<Matrix>(isRecord)), v.minLength(1)),
+  parse: (input) => {
+    try {
+      return typeof input === 'string' ? JSON.parse(input) : input;
+    } catch {
+      return null;
+    }
+  },
+  format: JSON.stringify,
+};
+
+const shardType: OptionType<string, Shard> = {
+  placeholder: 'number/count',
+  expected: 'a part such as 2/8, with one part for each machine',
+  input: v.string(),
+  value: v.pipe(
+    v.object({ number: v.number(), count: v.number() }),
+    v.check(({ number, count }) => number >= 1 && number <= count),
+  ),
+  parse: (input) => {
+    const [, number, count] = /^(\d{1,4})\/(\d{1,4})$/.exec(input)?.map(Number) ?? [];
+    return { number, count };
+  },
+  format: ({ number, count }) => `${number}/${count}`,
+};
+
+export const nightlyOutputOptions = {
+  ledger: {
+    name: 'ledger',
+    type: stringType('file'),
+    description: 'the known failures, which a nightly run tries first',
+    default: 'raft-chaos.failures.json',
+  },
+  nightsDir: {
+    name: 'nightsDir',
+    type: stringType('directory'),
+    description: 'where nightly runs are stored',
+    default: 'nights',
+  },
+} as const satisfies OptionTable;
+
+export const nightlyOwnOptions = {
+  budgetMs: { name: 'budget', type: durationType(1), description: 'the total time', default: 1_800_000 },
+  tests: {
+    name: 'tests',
+    type: testsType,
+    description: 'the combinations of options to test, such as [{"nodes":[3,5]}]',
+  },
+  seeds: {
+    name: 'seeds',
+    type: integerType(1, 1_000_000),
+    description: 'the number of runs of each test',
+    defaultDescription: 'as many as the budget allows',
+  },
+  parallel: {
+    name: 'parallel',
+    type: integerType(1, 1000),
+    description: 'the number of clusters that run at the same time',
+    defaultDescription: 'as many as the machine can carry',
+  },
+  shard: {
+    name: 'shard',
+    type: shardType,
+    description: 'execute only this part of the runs; `nightly merge` joins the parts',
+    default: { number: 1, count: 1 },
+  },
+  resume: { name: 'resume', type: booleanType, description: 'continue the last nightly run if it is unfinished' },
+  ...nightlyOutputOptions,
+} as const satisfies OptionTable;
+
+export const nightlyOptions = { ...runOptions, ...nightlyOwnOptions };
+
+export type NightlyOptions = InputOf<typeof nightlyOptions>;
+
+/** The names that the configuration file may have at the top, and under each command. */
+export const configNames = optionNames({ ...runCommandOptions, ...nightlyOutputOptions });
+export const configSections: Readonly<Record<string, readonly string[]>> = {
+  run: optionNames(runCommandOptions),
+  nightly: optionNames(nightlyOptions),
+  check: optionNames(checkOptions),
+  replay: optionNames(replayOptions),
+  shrink: optionNames(shrinkOptions),
+};

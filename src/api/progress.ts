@@ -1,0 +1,34 @@
+import type { TaskContext } from '../base/subprocess/subprocess.ts';
+import type { BatchRecord, ErrorDocument } from '../controller/night/outcome.ts';
+import type { Size } from '../controller/shrink/trial.ts';
+import type { RunProgress } from '../controller/stored-run.ts';
+import type { RunResult, SwarmRunResult } from './run-result.ts';
+import type { SwarmCounts } from './swarm-tally.ts';
+
+/** A report from a call of the API that is still working. Events are plain data. */
+export type ProgressEvent =
+  /** A message for people, such as about an image that is being built. */
+  | { readonly type: 'log' | 'warning'; readonly message: string }
+  /** An error that does not end the call. */
+  | { readonly type: 'error'; readonly error: ErrorDocument }
+  /** Sent at the start of each phase of a run, and once per second. */
+  | ({
+      readonly type: 'phase';
+      readonly backend: 'docker' | 'sim';
+      readonly timeLimitMs: number;
+      readonly runsDirectory: string;
+    } & RunProgress)
+  /** A run has ended, and its folder is complete. */
+  | { readonly type: 'run'; readonly result: RunResult }
+  /** A run of a swarm has ended. `failure` is that run if it was invalid or had no verdict. */
+  | { readonly type: 'swarm'; readonly counts: SwarmCounts; readonly failure: SwarmRunResult | null }
+  /** A smaller failing run was found. */
+  | { readonly type: 'shrink'; readonly size: Size; readonly tried: number }
+  /** A batch of a nightly run has ended. */
+  | { readonly type: 'batch'; readonly batch: BatchRecord };
+
+export type Context = TaskContext<ProgressEvent>;
+
+export function loggerOf({ emit }: Context, type: 'log' | 'warning' = 'log'): (message: string) => void {
+  return (message) => emit({ type, message });
+}

@@ -1,0 +1,140 @@
+import { ChaosError } from '../base/errors.ts';
+import { parseOptions, withDefaults } from '../base/options.ts';
+import type { Results } from '../checker/verdict.ts';
+import {
+  firstDifference,
+  isReproduced,
+  type Reproduction,
+  readOriginal,
+  readSimulated,
+  reproductionOf,
+  type SimulatedOriginal,
+} from '../controller/replay.ts';
+import { readTestRecord, replayCommandOf, type TestRecord } from '../controller/run-folder.ts';
+import type { Definitions } from '../controller/spec/definitions.ts';
+import { definitionsOf } from '../controller/spec/user-module.ts';
+import type { StoredRun } from '../controller/stored-run.ts';
+import { isOfAnotherProgram, versions } from '../controller/versions.ts';
+import { type ReplayOptions, replayOptions } from './options.ts';
+import { type Context, loggerOf } from './progress.ts';
+import { type ReportedRun, type ReportedRunRequest, reportedRun } from './reported-run.ts';
+import type { RunResult } from './run-result.ts';
+import { mergeStatuses } from './status.ts';
+import { loadStoredCode, stablePath } from './stored-code.ts';
+
+/** `of` is the folder of the original run, and `runs` are the replays. */
+export type ReplayResult = {
+  readonly status: number;
+  readonly of: string;
+  readonly runs: readonly RunResult[];
+} & Comparison;
+
+type Comparison = { readonly summary: string } & (Reproduction | ExactReplays);
+
+/** How the replays of a simulated run compare with the original. */
+interface ExactReplays {
+  readonly times: number;
+  /** The number of replays that had the original's history. */
+  readonly same: number;
+  readonly historySha256: string | null;
+  /** Whether the code may have changed since the original run. */
+  readonly byAnotherProgram: boolean;
+  /** Whether the failure or the verdict recurred. Present only if changed code produced another history. */
+  readonly reproduced?: boolean;
+}
+
+interface ReplayMethod {
+  readonly request: Pick<ReportedRunRequest, 'command' | 'plan' | 'compare'>;
+  readonly warnings: readonly string[];
+  readonly compare: (replays: readonly ReportedRun[]) => Comparison;
+}
+
+/** Replays a stored run: exactly if it was simulated, otherwise with the same faults at the same times. */
+export async function replayRun(path: string, options: ReplayOptions, context: Context): Promise<ReplayResult> {
+  const values = withDefaults(replayOptions, parseOptions(replayOptions, options));
+  const { times, runsDir: runsDirectory } = values;
+  const folder = stablePath(path);
+  const test = readTestRecord(folder);
+  const { spec, code } = await loadStoredCode(test, values, context);
+  const definitions = definitionsOf(code);
+  const simulated = readSimulated(folder, definitions);
+  const method = simulated === null ? replayInDocker(folder, definitions) : exactReplay(folder, simulated);
+  [...caveatsOf(test), ...method.warnings].forEach(loggerOf(context, 'warning'));
+  const replays: ReportedRun[] = [];
+  do {
+    const request = { options: spec, isReplay: true, runsDirectory, ...definitions, ...method.request };
+    replays.push(await reportedRun(request, context));
+    if (times > 1) context.emit({ type: 'log', message: `${replays.length} of ${times} replays done` });
+  } while (replays.length < times && !context.interrupt.requested);
+  const runs = replays.map(({ result }) => result);
+  return { status: mergeStatuses(runs.map(({ status }) => status)), of: folder, ...method.compare(replays), runs };
+}
+
+/** Returns the reasons why a replay may behave differently from the original run. */
+function caveatsOf(test: TestRecord): readonly string[] {
+  const now = versions();
+  const changed = ['raft-chaos', 'program'].filter((part) => test.versions[part] !== now[part]);
+  return [
+    ...changed.map(
+      (part) => `the run was recorded by ${part} ${test.versions[part] ?? 'unknown'}, this is ${now[part]}`,
+    ),
+    ...(test.ending?.interrupted === true ? ['the run was interrupted, but its replay runs to the end'] : []),
+    ...(test.ending === undefined ? ['the controller died before the end of the run'] : []),
+  ];
+}
+
+function replayInDocker(folder: string, definitions: Definitions): ReplayMethod {
+  const { test, plan, results } = readOriginal(folder, definitions);
+  const compare = (replays: readonly ReportedRun[]): Comparison => {
+    const reproduction = reproductionOf(
+      results,
+      replays.flatMap(({ run }) => run?.results ?? []),
+    );
+    const { times, reproduced, rate, interval } = reproduction;
+    if (rate === null || interval === null) return { summary: 'reproduced: no replay completed', ...reproduction };
+    const [share, low, high] = [rate, ...interval].map((part) => `${Math.round(100 * part)} %`);
+    return {
+      summary: `reproduced: ${reproduced} of ${times} (${share}; 95 % interval ${low} to ${high})`,
+      ...reproduction,
+    };
+  };
+  return { request: { plan, command: replayCommandOf(folder, test.options) }, warnings: [], compare };
+}
+
+function exactReplay(folder: string, original: SimulatedOriginal): ReplayMethod {
+  const { test, historySha256, results, damage } = original;
+  // The program's digest does not cover the files of a system's module.
+  const byAnotherProgram = test.options.system.module !== null || isOfAnotherProgram(test.versions);
+  const differenceOf = (run: StoredRun): ChaosError | null => {
+    if (byAnotherProgram || historySha256 === null || run.historySha256 === historySha256) return null;
+    const where = damage === null ? ` from line ${firstDifference(folder, run)} on` : '';
+    return new ChaosError('replay-differs', `the replay's history differs from that of ${folder}${where}`, {
+      remedy:
+        'A run cannot be replayed if it was interrupted, or if its workload or nemesis has changed. Anything else is a bug in the simulator.',
+    });
+  };
+  const compare = (replays: readonly ReportedRun[]): Comparison => {
+    const runs = replays.flatMap(({ run }) => run ?? []);
+    const same = runs.filter((run) => run.historySha256 === historySha256).length;
+    const counts = { times: replays.length, same, historySha256, byAnotherProgram };
+    const other = runs.find((run) => run.historySha256 !== historySha256 && run.test.ending?.interrupted !== true);
+    if (results !== null && byAnotherProgram && other !== undefined) {
+      const summary = `the code has changed since the original run: ${compareVerdicts(results, other.results)}`;
+      return { summary, ...counts, reproduced: isReproduced(results, other.results) };
+    }
+    if (historySha256 === null) return { summary: 'replayed: the original has no history to compare with', ...counts };
+    return {
+      summary: `replayed: ${same} of ${replays.length} had the same history, sha256 ${historySha256}`,
+      ...counts,
+    };
+  };
+  const warnings = damage === null ? [] : [`${damage.message}. The replay uses only test.json`];
+  return { request: { command: test.command, compare: differenceOf }, warnings, compare };
+}
+
+function compareVerdicts(original: Results, replayed: Results): string {
+  const isSame = isReproduced(original, replayed);
+  if (original.valid !== false) return isSame ? 'the verdict is the same' : 'the verdict differs';
+  if (isSame) return 'the failure recurred';
+  return `the failure did not recur${replayed.valid === false ? ', but another one occurred' : ''}`;
+}

@@ -1,0 +1,95 @@
+import { join } from 'node:path';
+import { asChaosError, type ChaosError } from '../base/errors.ts';
+import { runFiles } from '../controller/run-folder.ts';
+import { commandOf } from '../controller/spec/command.ts';
+import { failedSince, type StoredRun, type StoredRunRequest, storedRun } from '../controller/stored-run.ts';
+import { writeReport } from '../report/write-report.ts';
+import { type Context, loggerOf } from './progress.ts';
+import type { CheckedRun, RunResult } from './run-result.ts';
+import { errorDocument, exitStatusOf, statusOfError } from './status.ts';
+
+export interface ReportedRunRequest extends Omit<StoredRunRequest, 'command' | 'interrupt' | 'say' | 'progress'> {
+  /** The command that repeats the run, if its options do not suffice. */
+  readonly command?: string;
+  /** Whether to delete a valid run's traces once its report is written. Traces account for 90% of a run folder's size. */
+  readonly discardTraces?: boolean;
+  /** Compares a repeated run with the original. Returns an error if they differ. Not called if the harness failed during the run. */
+  readonly compare?: (run: StoredRun) => ChaosError | null;
+}
+
+export interface ReportedRun {
+  readonly result: RunResult;
+  /** Null for a `FailedRun`. */
+  readonly run: StoredRun | null;
+}
+
+/** Executes a run, writes its report, and emits its result. Never rejects, so that one failed run does not abort the remaining ones. */
+export async function reportedRun(request: ReportedRunRequest, context: Context): Promise<ReportedRun> {
+  const { options, runsDirectory, command = commandOf(options) } = request;
+  const { backend, timeLimitMs, seed } = options;
+  let reported: ReportedRun;
+  try {
+    const stored = await storedRun({
+      ...request,
+      command,
+      interrupt: context.interrupt,
+      say: loggerOf(context),
+      progress: (progress) => context.emit({ type: 'phase', backend, timeLimitMs, runsDirectory, ...progress }),
+    });
+    const run = await withReport(stored, request);
+    reported = { result: resultOf(run), run };
+  } catch (thrown) {
+    const error = asChaosError(thrown, 'run');
+    const result = { status: statusOfError(error), seed, valid: 'unknown', error: errorDocument(error) } as const;
+    reported = { result, run: null };
+  }
+  context.emit({ type: 'run', result: reported.result });
+  return reported;
+}
+
+/** Writes a run's report. If a file cannot be written, the failure is recorded in the run's other files and reflected in the status. */
+async function withReport(
+  stored: StoredRun,
+  { compare, discardTraces = false }: ReportedRunRequest,
+): Promise<StoredRun> {
+  const difference = stored.failure === null ? (compare?.(stored) ?? null) : null;
+  const run = difference === null ? stored : failedSince(stored, difference);
+  try {
+    await writeReport(run.folder, run, discardTraces && run.results.valid === true);
+    return run;
+  } catch (error) {
+    const failed = failedSince(run, asChaosError(error, 'the report'));
+    await writeReport(failed.folder, failed).catch(() => undefined);
+    return failed;
+  }
+}
+
+function resultOf(run: StoredRun): CheckedRun {
+  const { folder, historySha256, results, failure, test, detached } = run;
+  const { backend, seed, plan } = test.options;
+  return {
+    // An anomaly takes precedence over a harness failure.
+    status: results.valid === false || failure === null ? exitStatusOf(results.valid) : statusOfError(failure),
+    backend,
+    folder,
+    report: join(folder, runFiles.report),
+    seed,
+    ...(plan !== undefined && { plan }),
+    command: test.command,
+    historySha256,
+    interrupted: test.ending?.interrupted ?? false,
+    ...results,
+    activeFaults: activeFaultsOf(run),
+    ...(failure !== null && { error: errorDocument(failure) }),
+    ...(detached.length > 0 && { detached }),
+  };
+}
+
+function activeFaultsOf({ results: { anomalies, faults }, operations }: StoredRun): readonly string[] {
+  const times = (anomalies[0]?.operations ?? []).map((index) => operations[index]?.time ?? 0).sort((a, b) => a - b);
+  const [from = Number.NaN, to = Number.NaN] = [times[0], times.at(-1)];
+  const active = faults.filter(
+    ({ startTime, endTime = Number.POSITIVE_INFINITY, effective }) => effective && startTime <= to && endTime >= from,
+  );
+  return [...new Set(active.map(({ nemesis, description }) => `${nemesis} ${description}`))];
+}

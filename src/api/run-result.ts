@@ -1,0 +1,49 @@
+import type { Results } from '../checker/verdict.ts';
+import type { DetachedNode } from '../cluster/cluster.ts';
+import type { ErrorDocument } from '../controller/night/outcome.ts';
+import type { SwarmRun } from '../controller/swarm/worker.ts';
+
+export type RunResult = CheckedRun | FailedRun;
+
+/** A run that has a history and a folder. */
+export interface CheckedRun extends Results {
+  readonly status: number;
+  readonly backend: 'docker' | 'sim';
+  readonly folder: string;
+  /** The path of the HTML report. */
+  readonly report: string;
+  readonly seed: number;
+  /** The name of the run's default plan, if it had one. */
+  readonly plan?: string;
+  /** The command that repeats the run. */
+  readonly command: string;
+  /** The hash of `history.jsonl`. Two simulated runs with the same hash are identical. */
+  readonly historySha256: string;
+  readonly interrupted: boolean;
+  /** The faults that were active during the operations of the first anomaly. */
+  readonly activeFaults: readonly string[];
+  /** The failure of the harness, or the interruption, that ended the run. */
+  readonly error?: ErrorDocument;
+  /** The nodes that were left running. */
+  readonly detached?: readonly DetachedNode[];
+}
+
+/** A run that ended before it had a history. */
+export interface FailedRun {
+  readonly status: number;
+  readonly seed: number;
+  readonly valid: 'unknown';
+  readonly error: ErrorDocument;
+}
+
+/** A run of a swarm that was not valid. */
+export interface SwarmRunResult
+  extends Pick<SwarmRun, 'valid' | 'summary' | 'anomalies' | 'historySha256' | 'options'> {
+  readonly seed: number;
+  readonly workload: string;
+  /** The code of the error that aborted the run, if any. */
+  readonly abortCode: string | undefined;
+  readonly command: string;
+  /** Null if the run was not stored. */
+  readonly folder: string | null;
+}

@@ -1,0 +1,93 @@
+import { UsageError } from '../base/errors.ts';
+import { parseOptions, type ValuesOf, withDefaults } from '../base/options.ts';
+import { availableBackend } from '../controller/backend.ts';
+import { describePlan, planCount } from '../controller/spec/plans.ts';
+import { type RunRequest, randomSeed, requireBackend, resolveSpec } from '../controller/spec/resolve.ts';
+import type { runOptions } from '../controller/spec/run-options.ts';
+import type { RunSpec } from '../controller/spec/run-spec.ts';
+import { definitionsOf, loadCode } from '../controller/spec/user-module.ts';
+import { drawSpec } from '../controller/swarm/draw.ts';
+import { type ChaosOptions, runCommandOptions, seriesOptions } from './options.ts';
+import { type Context, loggerOf } from './progress.ts';
+import { reportedRun } from './reported-run.ts';
+import type { RunResult } from './run-result.ts';
+import { mergeStatuses } from './status.ts';
+import { runSwarm, type SwarmResult } from './swarm.ts';
+
+/** The results of runs that were executed one after another. */
+export interface SeriesResult {
+  readonly status: number;
+  readonly runs: readonly RunResult[];
+}
+
+export type RunsResult = RunResult | SeriesResult | SwarmResult;
+
+/** Executes one run, a series in Docker, or a swarm. Throws a UsageError, before anything is started, if the options are invalid. */
+export async function executeRuns(options: ChaosOptions, context: Context, discardTraces = false): Promise<RunsResult> {
+  const values = parseOptions(runCommandOptions, options);
+  const { seeds, keepGoing, shrinkMs, keepCluster, runsDir: runsDirectory } = withDefaults(seriesOptions, values);
+  const { seed: firstSeed = randomSeed(), backend: choice } = values;
+  const loaded = await loadRequest(values);
+  const backends = possibleBackends(choice, (backend) => {
+    requireBackend(backend, loaded.system.definition, seriesOptions, values);
+    (backend === 'sim' && seeds > 1 ? drawSpec : resolveSpec)({ ...loaded, backend }, firstSeed);
+  });
+  const prefersSwarm = choice === undefined && seeds > 1 && backends.includes('sim');
+  const [first] = backends;
+  const backend = prefersSwarm ? 'sim' : backends.length > 1 ? await availableBackend(loggerOf(context)) : first;
+  const request = { ...loaded, backend };
+  const warn = loggerOf(context, 'warning');
+  if ((request.nodeCount ?? 5) % 2 === 0)
+    warn('an even number of nodes tolerates no more failures than one node fewer');
+  if (backend === 'sim' && seeds > 1)
+    return runSwarm({ request, firstSeed, count: seeds, keepGoing, shrinkMs, runsDirectory }, context);
+  if (values.shrinkMs !== undefined && shrinkMs > 0) {
+    const message = '--shrink requires a swarm: --backend sim and --seeds above 1';
+    const remedy = 'Omit it, and shrink an invalid run with `raft-chaos shrink FOLDER`.';
+    if (seeds === 1 || choice === 'docker') throw new UsageError('bad-option', message, { remedy });
+    warn(message);
+  }
+  const log = loggerOf(context);
+  const runs: RunResult[] = [];
+  do {
+    const spec = resolveSpec(request, (firstSeed + runs.length) % 2 ** 32);
+    const hint = seeds === 1 ? `. --seeds ${planCount} runs all plans` : '';
+    if (spec.plan !== undefined) log(`plan ${describePlan(spec.plan)}${hint}`);
+    const run = { options: spec, ...definitionsOf(request), runsDirectory, keepCluster, discardTraces };
+    const { result } = await reportedRun(run, context);
+    if (seeds === 1) return result;
+    runs.push(result);
+    // The user wants to inspect the nodes that were left running.
+    if ('detached' in result) break;
+    log(`${runs.length} of ${seeds} runs done`);
+  } while (runs.length < seeds && !context.interrupt.requested);
+  return { status: mergeStatuses(runs.map(({ status }) => status)), runs };
+}
+
+/** Loads the code that parsed options name. */
+export async function loadRequest(values: ValuesOf<typeof runOptions>): Promise<Omit<RunRequest, 'backend'>> {
+  const { system: _system, workload: _workload, nemeses: _nemeses, ...others } = values;
+  return { ...others, ...(await loadCode(values)) };
+}
+
+type Backend = RunSpec['backend'];
+
+/** Returns the backends that the choice allows and that `validate` accepts. If there is none, throws the most helpful of its errors. */
+export function possibleBackends(
+  choice: Backend | 'auto' = 'auto',
+  validate: (backend: Backend) => void,
+): readonly [Backend, ...Backend[]] {
+  const errors: UsageError[] = [];
+  const [first, ...others] = (choice === 'auto' ? (['sim', 'docker'] as const) : [choice]).filter((backend) => {
+    try {
+      validate(backend);
+      return true;
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error;
+      errors.push(error);
+      return false;
+    }
+  });
+  if (first !== undefined) return [first, ...others];
+  throw errors.find(({ code }) => code !== 'wrong-backend') ?? errors[0];
+}

@@ -1,0 +1,28 @@
+import { AbortedError, type ChaosError, UsageError } from '../base/errors.ts';
+import type { Validity } from '../checker/verdict.ts';
+import { isStop } from '../controller/harness-failure.ts';
+import type { ErrorDocument } from '../controller/night/outcome.ts';
+
+/** The exit statuses of the command line, which match Jepsen's. Every result of the API has one as its `status`. */
+export const exitStatus = { valid: 0, invalid: 1, unknown: 2, usage: 254, failure: 255 } as const;
+
+export function exitStatusOf(valid: Validity): number {
+  if (valid === 'unknown') return exitStatus.unknown;
+  return valid ? exitStatus.valid : exitStatus.invalid;
+}
+
+/** A run that was stopped by the user, or aborted, has an unknown verdict. It is no failure of the harness. */
+export function statusOfError(error: ChaosError): number {
+  if (error instanceof UsageError) return exitStatus.usage;
+  return isStop(error) || error instanceof AbortedError ? exitStatus.unknown : exitStatus.failure;
+}
+
+/** Merges the exit statuses of several runs. Invalid takes precedence, then harness failures, then unknown. */
+export function mergeStatuses(statuses: readonly number[]): number {
+  const order = [exitStatus.invalid, exitStatus.failure, exitStatus.usage, exitStatus.unknown];
+  return order.find((status) => statuses.includes(status)) ?? exitStatus.valid;
+}
+
+export function errorDocument({ code, message, remedy }: ChaosError): ErrorDocument {
+  return { code, message, ...(remedy !== undefined && { remedy }) };
+}

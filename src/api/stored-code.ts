@@ -1,0 +1,36 @@
+import { existsSync, realpathSync } from 'node:fs';
+import { relative } from 'node:path';
+import type { ValuesOf } from '../base/options.ts';
+import type { TestRecord } from '../controller/run-folder.ts';
+import type { PoolCode } from '../controller/simulation-pool.ts';
+import { systemOf } from '../controller/spec/definitions.ts';
+import { validateSpec } from '../controller/spec/resolve.ts';
+import type { RunSpec } from '../controller/spec/run-spec.ts';
+import { definitionsOf, loadCode } from '../controller/spec/user-module.ts';
+import { restoreEnvironment } from '../system/module-environment.ts';
+import type { storedCodeOptions } from './options.ts';
+import { type Context, loggerOf } from './progress.ts';
+
+/** Resolves symbolic links, because the next run changes `runs/latest`. */
+export function stablePath(path: string): string {
+  return existsSync(path) ? relative(process.cwd(), realpathSync(path)) || '.' : path;
+}
+
+/** Loads the code that repeats a stored run, in that run's environment. Throws a UsageError if some is missing, or cannot honour the stored spec. */
+export async function loadStoredCode(
+  { options: stored, environment = {} }: TestRecord,
+  values: ValuesOf<typeof storedCodeOptions>,
+  context: Context,
+): Promise<{ readonly spec: RunSpec; readonly code: PoolCode }> {
+  restoreEnvironment(environment).forEach(loggerOf(context));
+  const code = { ...(await loadCode(values)), environment };
+  // The module may have gained options since the run was stored.
+  const known = Object.entries(systemOf(stored, definitionsOf(code)).options ?? {});
+  const options = {
+    ...Object.fromEntries(known.map(([name, option]) => [name, option.default])),
+    ...stored.system.options,
+  };
+  const spec = { ...stored, system: { ...stored.system, options } };
+  validateSpec(spec, definitionsOf(code));
+  return { spec, code };
+}

@@ -1,0 +1,20 @@
+import type { ApiCall } from './call.ts';
+import type { Context } from './progress.ts';
+
+/** Executes a call in this process. */
+export default async function executeCall(call: ApiCall, context: Context): Promise<unknown> {
+  switch (call.name) {
+    case 'run':
+    case 'batch':
+      // Batches of many runs would fill the disk with the traces of valid ones.
+      return (await import('./run.ts')).executeRuns(call.options, context, call.name === 'batch');
+    case 'replay':
+      return (await import('./replay.ts')).replayRun(call.path, call.options, context);
+    case 'shrink':
+      return (await import('./shrink.ts')).shrinkPath(call.path, call.options, context);
+    case 'check':
+      return (await import('./check.ts')).checkRunOrFile(call.path, call.options, context);
+    case 'nightly':
+      return (await import('./nightly.ts')).runNightly(call.options, context);
+  }
+}

@@ -1,0 +1,27 @@
+import { type Command, Option } from 'commander';
+import { describeDefault, flagOf, type OptionTable } from '../base/options.ts';
+
+/** Adds a flag for each option in the table, and `--json`. The API parses their values. */
+export function addOptions(command: Command, table: OptionTable): Command {
+  for (const definition of Object.values(table)) {
+    const { name, type, description } = definition;
+    const fallback = describeDefault(definition);
+    const option = new Option(
+      `${flagOf(name)}${type.placeholder === null ? '' : ` <${type.placeholder}>`}`,
+      fallback === undefined ? description : `${description} (default: ${fallback})`,
+    );
+    command.addOption(type.isRepeatable ? option.argParser(repeated) : option);
+  }
+  return command.option('--json', 'print one JSON document instead of text');
+}
+
+/** Collects the values of a repeatable flag. */
+export function repeated(value: string, before: readonly string[] = []): readonly string[] {
+  return [...before, value];
+}
+
+/** The options of a command, as commander returns them. */
+export type WithJson<Options> = Options & { readonly json?: boolean };
+
+/** Passes a command's exit status to the program. */
+export type Exit = (status: number) => void;

@@ -1,0 +1,146 @@
+import { relative } from 'node:path';
+import type { ProgressEvent } from '../api/progress.ts';
+import type { CheckedRun, RunResult, SwarmRunResult } from '../api/run-result.ts';
+import { describeSize } from '../api/shrink-run.ts';
+import { exitStatusOf } from '../api/status.ts';
+import type { SwarmCounts } from '../api/swarm-tally.ts';
+import { shellWord } from '../base/shown-text.ts';
+import { effectInWords } from '../checker/health/faults.ts';
+import { established } from '../checker/judge.ts';
+import { counted, unjudged } from '../checker/verdict.ts';
+import type { DetachedNode } from '../cluster/cluster.ts';
+import type { BatchRecord } from '../controller/night/outcome.ts';
+import { describePlan } from '../controller/spec/plans.ts';
+import { servePort, type Terminal } from './terminal.ts';
+
+/** Returns a function that prints progress events. With `json`, nothing goes to standard output. */
+export function progressPrinter(terminal: Terminal, json: boolean): (event: ProgressEvent) => void {
+  let phase = '';
+  return (event) => {
+    switch (event.type) {
+      case 'log':
+        return terminal.say(event.message);
+      case 'warning':
+        return terminal.say(`warning: ${event.message}`);
+      case 'error':
+        return terminal.fail(event.error);
+      case 'phase':
+        printPhase(terminal, event, event.phase !== phase);
+        ({ phase } = event);
+        return;
+      case 'run':
+        phase = '';
+        return printRun(terminal, event.result, json);
+      case 'swarm':
+        if (event.failure !== null && !json) printSwarmRun(terminal, event.failure);
+        return terminal.status(describeCounts(event.counts));
+      case 'shrink':
+        return terminal.status(`${describeSize(event.size)}; ${event.tried} runs tried`);
+      case 'batch':
+        return terminal.say(describeBatch(event.batch));
+    }
+  };
+}
+
+function printPhase(terminal: Terminal, event: Extract<ProgressEvent, { type: 'phase' }>, isNew: boolean): void {
+  const { phase, detail, counts, fault, lastError, runsDirectory } = event;
+  if (isNew) terminal.say(`${phase}${detail === '' ? '' : `: ${detail}`}`);
+  if (isNew && phase === 'running' && event.backend === 'docker') {
+    const flag = runsDirectory === 'runs' ? '' : ` --runs-dir ${shellWord(runsDirectory)}`;
+    terminal.say(`  watch it at http://127.0.0.1:${servePort}/ after you start: raft-chaos serve${flag}`);
+  }
+  const elapsedS = Math.round(event.elapsedMs / 1000);
+  const time = phase === 'running' ? `${elapsedS} of ${event.timeLimitMs / 1000} s` : `${elapsedS} s`;
+  // If nothing succeeds, the client is usually wrong. Its error says why, long before the run gives up.
+  const outcomes = counts.ok > 0 ? `${counts.ok} ok, ${counts.fail} fail, ${counts.info} info` : lastError;
+  terminal.status(`${phase} ${time}${outcomes === '' ? '' : `: ${outcomes}`}${fault === '' ? '' : `, ${fault}`}`);
+}
+
+function printRun(terminal: Terminal, result: RunResult, json: boolean): void {
+  terminal.status('');
+  // A harness failure overrides the verdict unless the run found an anomaly. An overridden verdict is not printed.
+  const hasVerdict = 'folder' in result && result.status === exitStatusOf(result.valid);
+  if (hasVerdict && !json) printVerdict(terminal, result);
+  if (result.error !== undefined && !(hasVerdict && result.error.code === 'interrupted')) terminal.fail(result.error);
+  if ('folder' in result && !json) printDetached(terminal, result.detached ?? []);
+}
+
+/** The report lists more. */
+const maxPrintedAnomalies = 5;
+
+function printVerdict(terminal: Terminal, run: CheckedRun): void {
+  const { valid, anomalies, faults } = run;
+  // The faults are described in more detail below.
+  const { faults: _, ...checkers } = run.checkers;
+  const [first = '', ...others] = valid === true ? established(checkers) : [run.summary];
+  terminal.printVerdict(valid, first);
+  for (const sentence of others) terminal.print(`  ${sentence}`);
+  for (const { kind, sentence } of anomalies.slice(0, maxPrintedAnomalies)) terminal.print(`  ${kind}: ${sentence}`);
+  const more = anomalies.length - maxPrintedAnomalies;
+  const unlisted = Object.values(run.checkers)
+    .flatMap((checker) => Object.values(checker.unlisted ?? {}))
+    .reduce((sum, count) => sum + count, 0);
+  const onlyCounted = unlisted === 0 ? '' : `, and ${counted(unlisted, 'other is', 'others are')} only counted`;
+  if (more > 0) terminal.print(`  ... ${more} more ${more === 1 ? 'is' : 'are'} in the report${onlyCounted}`);
+  // If the verdict is unknown, the summary already names the checkers without one.
+  for (const [name, reason] of valid === 'unknown' ? [] : unjudged(run))
+    terminal.print(`  no verdict from ${name}: ${reason}`);
+  const ineffective = faults.filter(({ effective }) => !effective);
+  terminal.print(`  faults: ${faults.length}, ${faults.length - ineffective.length} seen to take effect`);
+  for (const fault of ineffective) terminal.print(`  ${fault.nemesis} ${fault.description}: ${effectInWords(fault)}`);
+  for (const sentence of run.neverHit ?? []) terminal.print(`  warning: ${sentence}`);
+  if (run.plan !== undefined) terminal.print(`  plan: ${describePlan(run.plan)}`);
+  terminal.print(`  report: ${relative(process.cwd(), run.report)}`);
+  if (run.backend === 'sim') terminal.print(`  history: sha256 ${run.historySha256}`);
+  terminal.print(`  seed ${run.seed}, reproduce: ${run.command}`);
+}
+
+/** Prints how to reach the nodes that are still running, and how to remove them. */
+function printDetached(terminal: Terminal, detached: readonly DetachedNode[]): void {
+  const [first] = detached;
+  if (first === undefined) return;
+  const engines = [...new Set(detached.map(({ engine }) => engine))];
+  const isSpread = engines.length > 1;
+  const docker = isSpread ? `docker -H ${first.engine}` : 'docker';
+  terminal.print('  the cluster is healed and still running. Its addresses are those of its own network:');
+  for (const { node, container, address, engine } of detached)
+    terminal.print(`    ${node}  ${address}  ${container}${isSpread ? `  in ${engine}` : ''}`);
+  terminal.print(`  enter a node: ${docker} exec -it ${first.container} sh`);
+  terminal.print(
+    `  without a shell in its image: ${docker} exec -it ${first.agent} sh, with the same processes and network`,
+  );
+  terminal.print(
+    `  remove them all: raft-chaos doctor clean${isSpread ? ` --engines ${shellWord(engines.join(','))}` : ''}`,
+  );
+}
+
+function printSwarmRun(
+  terminal: Terminal,
+  { valid, abortCode, seed, summary, anomalies, command }: SwarmRunResult,
+): void {
+  terminal.printVerdict(abortCode === undefined ? valid : 'unknown', `seed ${seed}: ${summary}`);
+  for (const { kind, sentence } of anomalies) terminal.print(`  ${kind}: ${sentence}`);
+  terminal.print(`  reproduce: ${command}`);
+}
+
+export function describeCounts({
+  made,
+  asked,
+  valid,
+  unknown,
+  invalid,
+  failed,
+  simulatedSeconds,
+  seconds,
+}: SwarmCounts): string {
+  const verdicts = `${valid} valid, ${invalid} invalid, ${unknown} unknown${failed === 0 ? '' : `, ${failed} failed`}`;
+  const speed = Math.round(simulatedSeconds / Math.max(seconds, 0.001));
+  return `${made} of ${asked} runs: ${verdicts}; ${simulatedSeconds} s simulated in ${Math.round(seconds)} s, ${speed} times real time`;
+}
+
+function describeBatch({ test, valid, invalid, runs, disturbances: [disturbance] }: BatchRecord): string {
+  const failure = runs.find((run) => run.valid === false);
+  const counts = `${test}: ${valid} valid, ${invalid} invalid`;
+  if (failure !== undefined) return `${counts}: ${failure.summary}`;
+  return disturbance === undefined ? counts : `${counts}; no verdict: ${disturbance.sentence}`;
+}

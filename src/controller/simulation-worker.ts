@@ -1,0 +1,24 @@
+import { type InputOf, parseOptions } from '../base/options.ts';
+import { restoreEnvironment, type StoredEnvironment } from '../system/module-environment.ts';
+import type { Definitions } from './spec/definitions.ts';
+import { codeOptions } from './spec/run-options.ts';
+import { definitionsOf, loadCode } from './spec/user-module.ts';
+
+export interface WorkerTask {
+  /** The URL of the module that executes the task. */
+  readonly worker: string;
+  readonly modules: InputOf<typeof codeOptions>;
+  readonly environment: StoredEnvironment;
+  readonly task: unknown;
+}
+
+let definitions: Definitions | undefined;
+
+/** The entry point of a process in a `SimulationPool`. All its tasks have the same modules, so it loads them once. */
+export default async function executeTask({ worker, modules, environment, task }: WorkerTask): Promise<unknown> {
+  if (definitions === undefined) {
+    restoreEnvironment(environment);
+    definitions = definitionsOf(await loadCode(parseOptions(codeOptions, modules)));
+  }
+  return (await import(worker)).default(task, definitions);
+}

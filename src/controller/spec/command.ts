@@ -1,0 +1,62 @@
+import { inspect } from 'node:util';
+import { noSuchName } from '../../base/errors.ts';
+import { argsOf, flagOf, formatOptions, optionNames, type ValuesOf } from '../../base/options.ts';
+import { shellWord, wordsOfCommand } from '../../base/shown-text.ts';
+import { type RunOptions, runOptions } from './run-options.ts';
+import type { RunSpec } from './run-spec.ts';
+
+/** Converts a spec to the parsed options that resolve to it. */
+function valuesOfSpec({ system, workload, latencyUs, bug, ...others }: RunSpec): ValuesOf<typeof runOptions> {
+  const isSet = (name: string): boolean => system.overridden.includes(name) && (name !== 'bug' || bug === null);
+  return {
+    ...others,
+    system: system.module ?? system.name,
+    systemOptions: Object.fromEntries(Object.entries(system.options).filter(([name]) => isSet(name))),
+    workload: { workload: workload.module ?? workload.name, options: workload.options },
+    nodeCount: others.nodes.length,
+    concurrency: { count: others.concurrency },
+    readers: { count: others.readers },
+    ...(latencyUs !== null && { latencyUs }),
+    ...(bug !== null && { bug }),
+  };
+}
+
+/** Converts a spec to the options that resolve to it. */
+export function optionsOfSpec(spec: RunSpec): RunOptions {
+  const { systemOptions: option, ...others } = valuesOfSpec(spec);
+  return { ...formatOptions(runOptions, others), option };
+}
+
+/** The command that repeats a run. If a test has defined some of the run's code inline, this is a call for that test. */
+export function commandOf(spec: RunSpec): string {
+  if (hasInlineCode(spec)) return `runChaos(${inspect(optionsOfSpec(spec), { breakLength: Infinity, compact: true })})`;
+  return ['raft-chaos run', ...argsOf(runOptions, valuesOfSpec(spec)).map(shellWord)].join(' ');
+}
+
+export function hasInlineCode({ system, workload, nemeses }: RunSpec): boolean {
+  return [system.module, workload.module, ...nemeses.map(({ name }) => name)].some(isInline);
+}
+
+/** The inverse of `commandOf`. Throws a UsageError for an unknown flag. */
+export function optionsOfCommand(command: string): RunOptions {
+  const args = wordsOfCommand(command).slice(2);
+  const names = optionNames(runOptions);
+  const options: Record<string, string | string[]> = {};
+  for (const [index, flag] of args.entries()) {
+    if (index % 2 === 1) continue;
+    const name = names.find((each) => flagOf(each) === flag);
+    if (name === undefined) throw noSuchName('bad-option', 'option', flag, names.map(flagOf));
+    const value = args[index + 1] ?? '';
+    options[name] = name === 'option' ? [options[name] ?? [], value].flat() : value;
+  }
+  return options;
+}
+
+/** The stand-in for the module of a definition that was passed as an object. */
+export function inlineModule({ name }: { readonly name: string }): string {
+  return `<${name}>`;
+}
+
+export function isInline(module: string | null): boolean {
+  return module?.startsWith('<') === true;
+}

@@ -1,0 +1,52 @@
+import { UsageError } from '../../base/errors.ts';
+import { shellWord } from '../../base/shown-text.ts';
+import type { UserNemeses } from '../../nemesis/nemesis.ts';
+import { raft } from '../../node/raft.ts';
+import { trafficObserver } from '../../simulator/tracing/traffic-story.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
+import type { SystemObserver, TraceObserver } from '../../system/observer.ts';
+import type { Workload } from '../../workload/workload.ts';
+import { workloadNamed } from '../../workload/workloads.ts';
+import type { RunSpec } from './run-spec.ts';
+
+/** The systems that `--system` knows by name. The first is the default. */
+export const namedSystems: readonly [SystemDefinition, ...SystemDefinition[]] = [raft];
+
+/** The code that a spec refers to, as far as it is not known by name. Nothing is loaded because a spec names it: the spec may come from a stranger. */
+export interface Definitions {
+  readonly system?: SystemDefinition | undefined;
+  readonly workload?: Workload | undefined;
+  readonly userNemeses?: UserNemeses | undefined;
+}
+
+function findSystem({ system }: RunSpec, loaded?: SystemDefinition): SystemDefinition | undefined {
+  return loaded ?? namedSystems.find(({ name }) => system.module === null && name === system.name);
+}
+
+/** Returns the definition of a run's system. Throws a UsageError if it has not been loaded, or if another one has. */
+export function systemOf(spec: RunSpec, { system: loaded }: Definitions): SystemDefinition {
+  const { name, module } = spec.system;
+  const system = findSystem(spec, loaded);
+  if (system?.name === name) return system;
+  throw new UsageError('bad-option', `the run tested ${name}${loaded === undefined ? '' : `, not ${loaded.name}`}`, {
+    remedy:
+      module === null
+        ? 'Omit --system.'
+        : `Name its module with --system, if you trust it. The run had --system ${shellWord(module)}.`,
+  });
+}
+
+/** Returns the definition of a run's workload. Throws a UsageError if it has not been loaded. */
+export function workloadOf({ workload: { name, module } }: RunSpec, { workload }: Definitions): Workload {
+  if (workload?.name === name) return workload;
+  if (module === null) return workloadNamed(name);
+  throw new UsageError('bad-option', `the run had a user-defined workload, ${name}`, {
+    remedy: `Name its module, if you trust it. The run had --workload ${shellWord(module)}.`,
+  });
+}
+
+/** Returns the observer that reads a run's traces. A simulated system without one gets an observer of the messages between its nodes. */
+export function traceObserverOf(spec: RunSpec, loaded: SystemObserver | undefined): TraceObserver | undefined {
+  const observer = loaded ?? findSystem(spec)?.observer;
+  return observer?.traces ?? (spec.backend === 'sim' ? trafficObserver : undefined);
+}

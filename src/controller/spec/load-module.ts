@@ -1,0 +1,71 @@
+import { existsSync, readFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { asChaosError, UsageError } from '../../base/errors.ts';
+import { withWatchdog } from '../../base/subprocess/watchdog.ts';
+import { defaultExportOf } from '../../base/value-checks.ts';
+
+/** This package's modules, keyed by import specifier and by file. User modules receive these instances instead of loading their own copies. */
+export async function ownModules(): Promise<ReadonlyMap<string, object>> {
+  const names = ['', '/checker', '/model', '/raft', '/simulator'].map((part) => `raft-chaos${part}`);
+  const entries = names.map(async (name) => {
+    const module = (await import(name)) as object;
+    return [name, fileURLToPath(import.meta.resolve(name))].map((key) => [key, module] as const);
+  });
+  return new Map((await Promise.all(entries)).flat());
+}
+
+/**
+ * Loads the default export of a user's TypeScript, JavaScript or JSON module. `option` is the command-line option that specified it. Throws a
+ * UsageError if the module cannot be loaded.
+ */
+export async function loadModule(option: string, path: string): Promise<unknown> {
+  const file = resolve(path);
+  if (!existsSync(file)) {
+    throw new UsageError('no-module', `${option} ${path}: there is no such file`, { remedy: 'Correct the path.' });
+  }
+  if (file.endsWith('.json')) return readJson(option, path);
+  const { createJiti } = await import('jiti');
+  const { translationFolder } = await import('../../simulator/nodejs/translated-code.ts');
+  // The loader's default cache folder may be shared with other users on this machine. With a cache, the compiler need not even be loaded.
+  const fsCache = translationFolder() ?? false;
+  const loader = createJiti(file, { fsCache, virtualModules: Object.fromEntries(await ownModules()) });
+  let loaded: object;
+  try {
+    loaded = await withWatchdog(() => loader.import<object>(file));
+  } catch (thrown) {
+    if (thrown instanceof UsageError) throw thrown;
+    throw new UsageError(
+      'bad-module',
+      `${option} ${path} cannot be loaded: ${asChaosError(thrown, 'it failed').message}`,
+      {
+        remedy: 'Correct the module. Packages that it imports must be installed beside it: npm install.',
+        cause: thrown,
+      },
+    );
+  }
+  // Look for an own `default` property. If the module has no default export, the loader makes `.default` fall back to the module object itself, which
+  // would hide the mistake.
+  const isCommonJs = /\.c[jt]s$/.test(file) && !('__esModule' in loaded);
+  if (Object.hasOwn(loaded, 'default') || isCommonJs) return defaultExportOf(loaded);
+  throw new UsageError('bad-module', `${option} ${path} has no default export`, {
+    remedy: `End it with \`export default ${definers[option] ?? 'defineWorkload'}({ ... })\`.`,
+  });
+}
+
+const definers: Readonly<Record<string, string>> = {
+  '--config': 'defineConfig',
+  '--model': 'plainModel',
+  '--nemesis': 'defineNemesis',
+  '--system': 'defineSystem',
+};
+
+function readJson(option: string, path: string): unknown {
+  try {
+    return JSON.parse(readFileSync(path, 'utf8'));
+  } catch (thrown) {
+    throw new UsageError('bad-module', `${option} ${path}: ${asChaosError(thrown, 'it is no JSON').message}`, {
+      remedy: 'Correct the file.',
+    });
+  }
+}

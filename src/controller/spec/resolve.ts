@@ -1,0 +1,264 @@
+import { noSuchName, UsageError } from '../../base/errors.ts';
+import { nodeNames } from '../../base/node-names.ts';
+import { flagOf, givenTwice, type OptionTable, type ValuesOf, withDefaults } from '../../base/options.ts';
+import { seededRandom } from '../../base/random.ts';
+import { hostsOf } from '../../cluster/cluster.ts';
+import { createNemesis, kindNamed, parseNemesis } from '../../nemesis/spec.ts';
+import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
+import {
+  canBeSimulated,
+  canRunInDocker,
+  type Dependency,
+  dependenciesOf,
+  isProject,
+  orBackend,
+  type SystemDefinition,
+} from '../../system/definition.ts';
+import type { BugPreset, SystemOptions } from '../../system/tuning.ts';
+import type { Workload } from '../../workload/workload.ts';
+import {
+  firstWorkloadOf,
+  openerOf,
+  requireWorkloadOptions,
+  workloadNamed,
+  workloadsOf,
+} from '../../workload/workloads.ts';
+import { checkSystem } from './check-system.ts';
+import { type Definitions, systemOf, workloadOf } from './definitions.ts';
+import { planCount, plannedOptions, usualNemeses } from './plans.ts';
+import { type ClientCount, defaultLatencyUs, type derivedOptions, plainOptions, runOptions } from './run-options.ts';
+import { machinesOf, type RunSpec, type SystemSpec } from './run-spec.ts';
+import { definitionsOf, type LoadedCode, type LoadedSystem } from './user-module.ts';
+
+/** Parsed options whose code is loaded. Omitted options get their defaults, except in a swarm, which randomizes them. */
+export interface RunRequest extends LoadedCode, ValuesOf<typeof plainOptions & typeof derivedOptions> {
+  readonly backend: RunSpec['backend'];
+}
+
+/**
+ * Many systems leave requests hanging while the leader is dead. If the timeout were close to the 5 seconds that a fault lasts, every client could be
+ * blocked for the whole fault. No new value would be written, so stale reads could not be detected.
+ */
+const defaultOpTimeoutMs = 2000;
+/** Databases commonly take up to 10 seconds to detect a dead leader and elect a new one. */
+const defaultFailoverMs = 15_000;
+/** With fewer clients, operations would rarely conflict, so transaction isolation would go untested. */
+const minDefaultClients = 10;
+
+/** Returns a random seed that has the first default plan. */
+export function randomSeed(): number {
+  return 1 + planCount * Math.floor((Math.random() * 2 ** 31) / planCount);
+}
+
+/** Fills in the defaults of omitted options. Throws a UsageError if options conflict. */
+export function resolveSpec(request: RunRequest, seed: number): RunSpec {
+  const { backend, system: loaded } = request;
+  const system = loaded.definition;
+  requireBackend(backend, system, runOptions, request);
+  const { bug, overrides } = systemOverrides(request);
+  const options = resolveSystemOptions(loaded, overrides);
+  const nodes = nodesOf(request);
+  const subject = { system, options, nodeCount: nodes.length };
+  const workload = request.workload?.definition ?? (bug ? workloadNamed(bug.workload) : firstWorkloadOf(system));
+  const machines = [...nodes, ...dependenciesOf(system).keys()];
+  checkSystem(system, { backend, module: labelOf(loaded), options, nodes: machines, workload });
+  const plan = hasPlan(request)
+    ? plannedOptions(subject, { workload: workload.name, seed, timeLimitMs: request.timeLimitMs })
+    : undefined;
+  const values = { ...plan, ...request };
+  const plain = withDefaults(plainOptions, values);
+  const { defaults } = system.tuning ?? {};
+  const countOf = (clients: ClientCount) => ('count' in clients ? clients.count : clients.perNode * nodes.length);
+  const clients = defaults ? defaults.clientsPerNode * nodes.length : Math.max(minDefaultClients, 2 * nodes.length);
+  const concurrency = countOf(values.concurrency ?? { count: clients });
+  const opTimeoutMs = defaults?.opTimeoutMs ?? defaultOpTimeoutMs;
+  const spec: RunSpec = {
+    backend,
+    system: {
+      ...systemSpec(loaded, options, workload),
+      overridden: Object.keys(options).filter((name) => name in overrides),
+    },
+    nodes,
+    workload: {
+      name: workload.name,
+      module: request.workload?.module ?? null,
+      options: { ...plan?.workloadOptions, ...request.workload?.options },
+    },
+    nemeses: values.nemeses ?? bug?.nemeses.map(parseNemesis) ?? usualNemeses(subject, backend, plain.timeLimitMs),
+    ...(plan && { plan: plan.plan }),
+    ...plain,
+    concurrency,
+    readers: countOf(values.readers ?? { perNode: concurrency < nodes.length ? 0 : 1 }),
+    opTimeoutMs: values.opTimeoutMs ?? [opTimeoutMs, opTimeoutMs],
+    recoveryTimeoutMs: values.recoveryTimeoutMs ?? defaults?.recoveryTimeoutMs ?? defaultRecoveryTimeoutMs(request),
+    seed,
+    bug: bug?.name ?? null,
+    latencyUs: backend === 'sim' ? { ...defaultLatencyUs, ...request.latencyUs } : null,
+    watched: backend === 'sim' && system.observer?.watch !== undefined,
+    script: null,
+  };
+  validateSpec(spec, definitionsOf(request));
+  return spec;
+}
+
+/** Whether a run gets a default plan. That takes Docker, and neither the user nor the system may have chosen the faults. */
+export function hasPlan(request: RunRequest): boolean {
+  const isChosen = request.nemeses ?? request.system.definition.tuning?.defaults ?? systemOverrides(request).bug;
+  return request.backend === 'docker' && isChosen === undefined;
+}
+
+/** Returns the system's options that the request sets, directly or through a planted bug, and that bug. */
+export function systemOverrides(request: RunRequest): { bug: BugPreset | undefined; overrides: SystemOptions } {
+  const { system, systemOptions = {}, bug: name = systemOptions['bug'] } = request;
+  const bugs = system.definition.tuning?.bugs ?? [];
+  const bug = bugs.find((each) => each.name === name);
+  if (request.bug !== undefined && bugs.length === 0) {
+    throw new UsageError('bad-option', `--bug: ${labelOf(system)} has no planted bugs`, { remedy: 'Omit --bug.' });
+  }
+  if (request.bug !== undefined && bug === undefined) {
+    const known = bugs.map((each) => each.name);
+    throw noSuchName('bad-option', '--bug', request.bug, known);
+  }
+  if ((systemOptions['bug'] ?? name) !== name) throw givenTwice('--bug', name, systemOptions['bug']);
+  return { bug, overrides: { ...bug?.options, ...systemOptions, ...(bug && { bug: bug.name }) } };
+}
+
+/** Returns all of a system's options. Throws a UsageError if an override is invalid. */
+export function resolveSystemOptions(system: LoadedSystem, overrides: SystemOptions): SystemOptions {
+  const { options: known = {} } = system.definition;
+  for (const [name, value] of Object.entries(overrides)) {
+    const option = Object.hasOwn(known, name) ? known[name] : undefined;
+    if (Object.keys(known).length === 0) {
+      throw new UsageError('bad-option', `--option ${name}=${value}: ${labelOf(system)} has no options`, {
+        remedy: 'Omit --option.',
+      });
+    }
+    if (option === undefined)
+      throw noSuchName('bad-option', `--option of ${labelOf(system)}`, name, Object.keys(known));
+    if (option.values?.includes(value) === false)
+      throw noSuchName('bad-option', `--option ${name} with the value`, value, option.values);
+  }
+  return Object.fromEntries(Object.entries(known).map(([name, option]) => [name, overrides[name] ?? option.default]));
+}
+
+function labelOf({ module, definition }: LoadedSystem): string {
+  return module ?? definition.name;
+}
+
+/** Throws the UsageError `wrong-backend` if the backend supports neither the system nor one of the options. */
+export function requireBackend(
+  backend: RunSpec['backend'],
+  system: SystemDefinition,
+  table: OptionTable,
+  values: object,
+): void {
+  const other = backend === 'sim' ? 'docker' : 'sim';
+  const bad = (message: string, remedy: string) =>
+    new UsageError('wrong-backend', message, { remedy: `${remedy}${orBackend(other, system)}` });
+  if (backend === 'docker' && !canRunInDocker(system)) {
+    const message = `the system ${system.name} cannot run in Docker: ${describeMissing(system, 'image', 'program')}`;
+    throw bad(message, 'Add it, as docs/your-own-system.md describes.');
+  }
+  if (backend === 'sim' && !canBeSimulated(system)) {
+    const message = `the system ${system.name} cannot be simulated: ${describeMissing(system, 'program', 'simulate')}`;
+    throw bad(message, 'docs/services.md says which programs can be simulated.');
+  }
+  for (const [key, value] of Object.entries(values)) {
+    const option = table[key];
+    if (option?.backend === other && value !== false && value !== 'auto')
+      throw bad(`${flagOf(option.name)} requires --backend ${other}`, 'Omit it.');
+  }
+}
+
+/** Describes the first of the system's programs that has none of the given fields. This is either the main program or a dependency. */
+function describeMissing(system: SystemDefinition, ...fields: readonly ('image' | 'program' | 'simulate')[]): string {
+  const hasNone = (program: Dependency): boolean => fields.every((field) => program[field] === undefined);
+  const dependency = [...dependenciesOf(system)].find(([, each]) => hasNone(each))?.[0];
+  return `${hasNone(system) ? 'its module' : `its dependency ${dependency}`} has no \`${fields[0]}\``;
+}
+
+/** In Docker, killed nodes have to restart, which may take as long as their first start. Simulated nodes start instantly. */
+function defaultRecoveryTimeoutMs({ backend, system }: RunRequest): number {
+  return Math.max(30_000, backend === 'sim' ? 0 : (system.definition.ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs));
+}
+
+function systemSpec(
+  { module, definition }: LoadedSystem,
+  options: SystemOptions,
+  { name, promises: models = [], client = name }: Workload,
+): Omit<SystemSpec, 'overridden'> {
+  const guarantees = definition.promises?.(options) ?? {};
+  const timing = definition.tuning?.timing?.(options) ?? null;
+  // Many Node.js services rely on a single instance or database, and cannot serve clients while that is down.
+  const { program, failoverMs = program === undefined && timing === null ? defaultFailoverMs : null } = definition;
+  return {
+    name: definition.name,
+    module,
+    options,
+    // A workload inherits the guarantee of the workload whose client it uses, if it can check that model.
+    guarantee: guarantees[name] ?? models.find((model) => model === guarantees[client]) ?? models[0] ?? null,
+    failoverMs,
+    timing,
+    dependencies: [...dependenciesOf(definition).keys()],
+  };
+}
+
+/** The nodes that serve clients. `--nodes` cannot change the services of a docker-compose project. */
+function nodesOf({ backend, nodeCount, system: { definition: system } }: RunRequest): readonly string[] {
+  if (backend === 'sim' || !isProject(system.image)) return nodeNames(nodeCount ?? system.nodes ?? 5);
+  const { compose, services } = system.image;
+  const serving = services.filter((service) => !dependenciesOf(system).has(service));
+  if (serving.length === 0) {
+    throw new UsageError('bad-system', `all services of ${compose} are dependencies, so none has clients`, {
+      remedy: 'Name a service that clients use in `services`, and remove it from `dependencies`.',
+    });
+  }
+  if (nodeCount === undefined || nodeCount === serving.length) return serving;
+  const message = `--nodes ${nodeCount}: the system names ${serving.length} services of ${compose} that have clients`;
+  throw new UsageError('bad-option', message, { remedy: 'Omit --nodes.' });
+}
+
+/** Throws a UsageError if the parts of a spec conflict, or if the code that it refers to is missing or cannot honour it. */
+export function validateSpec(spec: RunSpec, definitions: Definitions): void {
+  const { backend, concurrency, engines = [], latencyUs, recoveryTimeoutMs } = spec;
+  const [system, workload] = [systemOf(spec, definitions), workloadOf(spec, definitions)];
+  const label = `--system ${spec.system.module ?? system.name}`;
+  const bad = (message: string, remedy: string) => new UsageError('bad-option', message, { remedy });
+  requireWorkloadOptions(workload, spec.workload.options);
+  if (openerOf(workload, system) === undefined) {
+    const names = workloadsOf(system).map(({ name }) => name);
+    throw bad(`${label} has no client for --workload ${workload.name}`, `It has one for ${names.join(' and ')}.`);
+  }
+  if (spec.convergenceTimeoutMs !== undefined && workload.converges !== true) {
+    throw bad(
+      `--convergence-timeout does not apply to the workload ${workload.name}`,
+      'Omit it, or choose the workload set, requests, counter, bank or queue.',
+    );
+  }
+  if (concurrency > 10_000) throw bad(`--concurrency: ${concurrency} clients are too many`, 'Use at most 10000.');
+  if (engines.length > 0 && isProject(system.image)) {
+    throw bad(`--engines: the containers of ${system.image.compose} already run in one engine`, 'Omit --engines.');
+  }
+  if (new Set(engines).size < engines.length) throw bad(`--engines ${engines}: one is named twice`, 'Name each once.');
+  const nodes = machinesOf(spec);
+  const { userNemeses } = definitions;
+  const context = { random: seededRandom(spec.seed), nodes, hosts: hostsOf(nodes, engines), userNemeses };
+  for (const nemesis of spec.nemeses) {
+    // Creation validates the options. The faults of a script have fixed targets and times instead.
+    if (spec.script === null) createNemesis(nemesis, context, spec.timeLimitMs);
+    const { name, takes } = kindNamed(nemesis.name, userNemeses);
+    // An upgrade to the same image is a rolling restart, which can be simulated.
+    if (takes === 'upgradeTo' && backend === 'sim' && system.administration?.upgradeTo !== (system.image ?? null)) {
+      const message = `${label} cannot be simulated with the nemesis upgrade: administration.upgradeTo is an image`;
+      throw new UsageError('wrong-backend', message, { remedy: 'Choose other faults, or use --backend docker.' });
+    }
+    if (takes === undefined || system.administration?.[takes] !== undefined) continue;
+    throw bad(
+      `${label} has no administration.${takes}, which --nemesis ${name} calls`,
+      "Add that function to the system's module, or omit the nemesis.",
+    );
+  }
+  const maxLatencyUs = latencyUs && { link: latencyUs.link[1], sync: latencyUs.sync[1] };
+  const conditions = { backend, opTimeoutMs: spec.opTimeoutMs[0], recoveryTimeoutMs, maxLatencyUs };
+  system.tuning?.validate?.(spec.system.options, conditions);
+}

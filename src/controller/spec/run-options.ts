@@ -1,0 +1,267 @@
+import * as v from 'valibot';
+import { parseDurationRangeUs, type Range } from '../../base/duration.ts';
+import { noSuchName } from '../../base/errors.ts';
+import {
+  choiceType,
+  durationRangeType,
+  durationType,
+  formatPairs,
+  type InputOf,
+  integerType,
+  listType,
+  numberOrString,
+  numberType,
+  type OptionTable,
+  type OptionType,
+  parsePairs,
+  rangeSchema,
+  stringType,
+} from '../../base/options.ts';
+import { isRecord } from '../../base/value-checks.ts';
+import { clientAddressKinds } from '../../cluster/cluster.ts';
+import type { NemesisDefinition } from '../../nemesis/define-nemesis.ts';
+import { formatNemeses, type NemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
+import { type ScheduledFault, specOfFault } from '../../nemesis/written-schedule.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
+import type { SystemOptions } from '../../system/tuning.ts';
+import type { Workload, WorkloadOptions } from '../../workload/workload.ts';
+
+/* The options of a run. The flags, the API's and the configuration's types, `test.json` and docs/options.md all follow from the tables at the end. */
+
+export const maxNodes = 100;
+
+function nameOrDefinition<Definition>() {
+  return v.custom<string | Definition>((input) => typeof input === 'string' || isRecord(input));
+}
+
+const systemType: OptionType<string | SystemDefinition, string | SystemDefinition> = {
+  placeholder: 'name|file',
+  expected: 'a name, the path of a module, or the result of defineSystem',
+  input: nameOrDefinition(),
+  value: nameOrDefinition(),
+  parse: (input) => input,
+  format: String,
+};
+
+export interface WorkloadChoice {
+  /** A name, the path of a module, or a definition. */
+  readonly workload: string | Workload;
+  readonly options: WorkloadOptions;
+}
+
+const workloadType: OptionType<string | Workload, WorkloadChoice> = {
+  placeholder: 'name|file',
+  expected: 'a name, the path of a module, or the result of defineWorkload',
+  input: nameOrDefinition(),
+  value: v.custom(isRecord),
+  parse: (input, flag) => {
+    if (typeof input !== 'string') return { workload: input, options: {} };
+    // A colon before a slash belongs to a drive letter.
+    const [workload = '', ...pairs] = input.split(/:(?![/\\])/);
+    const entries = Object.entries(parsePairs(flag, pairs)).map(([name, value]) => [name, Number(value)]);
+    return { workload, options: Object.fromEntries(entries) };
+  },
+  format: ({ workload, options }) => [workload, ...formatPairs(options)].join(':'),
+};
+
+/** A nemesis: a string such as `kill:target=leader`, a fault such as `{ nemesis: 'kill', target: 'leader' }`, or the result of `defineNemesis`. */
+export type NemesisInput = string | Partial<ScheduledFault> | NemesisDefinition;
+export type NemesisChoice = NemesisSpec | NemesisDefinition;
+
+const nemesisType: OptionType<NemesisInput | readonly NemesisInput[], readonly NemesisChoice[]> = {
+  placeholder: 'list',
+  expected: 'a string, a fault, the result of defineNemesis, or an array of these',
+  input: v.union([v.array(nameOrDefinition<NemesisInput>()), nameOrDefinition<NemesisInput>()]),
+  value: v.custom(Array.isArray),
+  isRepeatable: true,
+  parse: (input, flag) =>
+    [input].flat().flatMap((each, index): readonly object[] => {
+      if (typeof each !== 'string') return ['inject' in each ? each : specOfFault(each, `${flag}: fault ${index + 1}`)];
+      const specs = each.split(',').filter((spec) => spec !== '' && spec !== 'none');
+      return specs.map(parseNemesis);
+    }),
+  format: (choices) => formatNemeses(choices as readonly NemesisSpec[]),
+};
+
+type SystemOptionsInput = Readonly<Record<string, string | number | boolean>> | string | readonly string[];
+
+export const systemOptionsType: OptionType<SystemOptionsInput, SystemOptions> = {
+  placeholder: 'name=value',
+  expected: 'values by name',
+  input: v.union([v.string(), v.array(v.string()), v.record(v.string(), v.union([numberOrString, v.boolean()]))]),
+  value: v.record(v.string(), v.string()),
+  isRepeatable: true,
+  parse: (input, flag) =>
+    parsePairs(flag, isRecord(input) ? formatPairs(input as SystemOptions) : [input as string].flat()),
+  format: (options) => formatPairs(options).join(' '),
+};
+
+/** A number of clients: `10`, or `2n` for two per node. */
+export type ClientCount = { readonly count: number } | { readonly perNode: number };
+
+function clientCountType(min: number): OptionType<number | string, ClientCount> {
+  const integer = integerType(min, 10_000);
+  return {
+    placeholder: 'count',
+    expected: `${integer.expected}, or a multiple of the nodes such as 2n`,
+    input: numberOrString,
+    value: v.union([v.object({ count: integer.value }), v.object({ perNode: integer.value })]),
+    parse: (input, flag) => {
+      const [, perNode] = /^(\d+)n$/.exec(String(input)) ?? [];
+      return perNode === undefined ? { count: integer.parse(input, flag) } : { perNode: Number(perNode) };
+    },
+    format: (clients) => ('count' in clients ? `${clients.count}` : `${clients.perNode}n`),
+  };
+}
+
+/** The latencies of simulated links, disk syncs and disk reads. */
+export type Latencies = Readonly<Record<'link' | 'sync' | 'read', Range>>;
+
+/** Typical latencies of a LAN and an SSD. */
+export const defaultLatencyUs: Latencies = { link: [50, 500], sync: [200, 2000], read: [5, 50] };
+
+const latencyType: OptionType<string | Readonly<Partial<Record<keyof Latencies, string>>>, Partial<Latencies>> = {
+  placeholder: 'list',
+  expected: 'ranges of durations longer than 0, such as link=1ms..5ms,sync=2ms',
+  input: v.union([v.string(), v.record(v.string(), v.string())]),
+  value: v.record(v.picklist(['link', 'sync', 'read']), rangeSchema(1)),
+  parse: (input, flag) => {
+    const ranges = typeof input === 'string' ? parsePairs(flag, input.split(',')) : input;
+    const entries = Object.entries(ranges).map(([name, range]) => {
+      if (!Object.hasOwn(defaultLatencyUs, name))
+        throw noSuchName('bad-option', flag, name, Object.keys(defaultLatencyUs));
+      return [name, parseDurationRangeUs(range, `${flag} ${name}`)];
+    });
+    return Object.fromEntries(entries);
+  },
+  format: (latencies) =>
+    Object.entries(latencies)
+      .map(([name, rangeUs]) => `${name}=${rangeUs.join('us..')}us`)
+      .join(','),
+};
+
+/** The options that name code, which may have to be loaded. */
+export const codeOptions = {
+  system: {
+    name: 'system',
+    type: systemType,
+    description: 'the system under test: the module that defines it, or raft for the built-in node',
+    defaultDescription: 'raft',
+  },
+  workload: {
+    name: 'workload',
+    type: workloadType,
+    description: 'the workload or its module, with options after colons',
+    defaultDescription: "the system's first",
+  },
+  nemeses: {
+    name: 'nemesis',
+    type: nemesisType,
+    description:
+      'the faults, separated by commas, with options after colons; or the file of a schedule or a nemesis; or none',
+    defaultDescription:
+      'partition,kill; in Docker also power,disk,clock for raft, and one of five plans for other systems',
+  },
+} as const satisfies OptionTable;
+
+/** The options that `resolveSpec` gives another form, or a default that depends on other options. */
+export const derivedOptions = {
+  backend: {
+    name: 'backend',
+    type: choiceType(['auto', 'docker', 'sim']),
+    description: 'where the nodes run; auto uses Docker if an engine responds',
+    defaultDescription: 'auto',
+  },
+  systemOptions: { name: 'option', type: systemOptionsType, description: 'an option of the system; can be repeated' },
+  bug: { name: 'bug', type: stringType('name'), description: 'enable a planted bug; see `raft-chaos list bugs`' },
+  nodeCount: {
+    name: 'nodes',
+    type: integerType(1, maxNodes),
+    description: 'the number of nodes',
+    defaultDescription: "the system's, or 5",
+  },
+  concurrency: {
+    name: 'concurrency',
+    type: clientCountType(1),
+    description: 'the number of clients; 2n is two per node',
+    defaultDescription: '2n; at least 10 for other systems than raft',
+  },
+  readers: {
+    name: 'readers',
+    type: clientCountType(0),
+    description: 'the number of additional clients that only read',
+    defaultDescription: '1n; 0 if there are fewer clients than nodes',
+  },
+  opTimeoutMs: {
+    name: 'opTimeout',
+    type: durationRangeType,
+    description: 'the timeout of an operation; with 2..15, half of the clients get the longer one',
+    defaultDescription: '2; 5 for raft',
+  },
+  recoveryTimeoutMs: {
+    name: 'recoveryTimeout',
+    type: durationType(1),
+    description: 'how long the cluster may take to recover after the last fault',
+    defaultDescription: '30; in Docker, 60 for other systems than raft',
+  },
+  latencyUs: {
+    name: 'latency',
+    type: latencyType,
+    description: 'the latencies of simulated links, disk syncs and disk reads',
+    defaultDescription: latencyType.format(defaultLatencyUs),
+    backend: 'sim',
+  },
+  seed: {
+    name: 'seed',
+    type: integerType(0, 0xffffffff),
+    description: 'the seed of all random choices',
+    defaultDescription: 'random',
+  },
+} as const satisfies OptionTable;
+
+/** The options that become fields of the `RunSpec` as they are. A new option needs an entry here, and the code that reads the field. */
+export const plainOptions = {
+  timeLimitMs: {
+    name: 'timeLimit',
+    type: durationType(1),
+    description: 'how long clients and nemeses run',
+    default: 30_000,
+  },
+  rate: {
+    name: 'rate',
+    type: numberType(0.001, 100_000),
+    description: 'operations per second, of all clients together',
+    default: 100,
+  },
+  quietTimeMs: {
+    name: 'quietTime',
+    type: durationType(0),
+    description: 'how long the recovered cluster is idle before the final reads',
+    defaultDescription: '0',
+  },
+  convergenceTimeoutMs: {
+    name: 'convergenceTimeout',
+    type: durationType(1),
+    description: 'how long incomplete final reads are repeated while the system does not catch up',
+    defaultDescription: '120; 30 if it is linearizable',
+  },
+  engines: {
+    name: 'engines',
+    type: listType,
+    description: 'the engines of a Docker Swarm to spread the nodes over, a manager first: unix:///a.sock,ssh://user@b',
+    defaultDescription: 'DOCKER_HOST',
+    backend: 'docker',
+  },
+  clientAddresses: {
+    name: 'clientAddresses',
+    type: choiceType(clientAddressKinds),
+    description: "how clients reach containers: at the containers' addresses, or through ports forwarded from loopback",
+    defaultDescription: 'auto: loopback if the containers cannot be reached',
+    backend: 'docker',
+  },
+} as const satisfies OptionTable;
+
+export const runOptions = { ...codeOptions, ...derivedOptions, ...plainOptions };
+
+/** The options of one run, named like the flags of `raft-chaos run`, such as `timeLimit: '10s'`. Numeric durations are in seconds. */
+export type RunOptions = InputOf<typeof runOptions>;

@@ -1,0 +1,119 @@
+import * as v from 'valibot';
+import { nodeNames } from '../../base/node-names.ts';
+import { type OptionDefinition, rangeSchema, type WithDefaults } from '../../base/options.ts';
+import type { NemesisSpec } from '../../nemesis/spec.ts';
+import type { ElectionTiming, SystemOptions } from '../../system/tuning.ts';
+import type { WorkloadOptions } from '../../workload/workload.ts';
+import { type Script, scriptSchema } from '../script.ts';
+import { derivedOptions, type Latencies, maxNodes, plainOptions } from './run-options.ts';
+
+/** Everything that determines a run, as plain data: its options with all defaults resolved. It is stored in `test.json`. */
+export interface RunSpec extends WithDefaults<typeof plainOptions> {
+  readonly backend: 'docker' | 'sim';
+  readonly system: SystemSpec;
+  /** The names of the nodes that serve clients. `machinesOf` also includes their dependencies. */
+  readonly nodes: readonly string[];
+  readonly workload: WorkloadSpec;
+  readonly nemeses: readonly NemesisSpec[];
+  /** The name of the default plan that filled in omitted options. Absent if the run had none. */
+  readonly plan?: string;
+  readonly concurrency: number;
+  readonly readers: number;
+  /** The operation timeouts. Every other client of a node has the longer one. */
+  readonly opTimeoutMs: readonly [short: number, long: number];
+  readonly recoveryTimeoutMs: number;
+  readonly seed: number;
+  /** The planted bug that is enabled, or null. */
+  readonly bug: string | null;
+  /** Null if the run is not simulated. */
+  readonly latencyUs: Latencies | null;
+  /** Whether an observer checks the nodes for protocol violations after each step. Supported only in simulations. */
+  readonly watched: boolean;
+  /** A fixed list of faults and operations, usually produced by shrinking. Null if the nemeses and clients choose at random. */
+  readonly script: Script | null;
+}
+
+/** Enough about a system to check a run without loading the system's module. */
+export interface SystemSpec {
+  readonly name: string;
+  /** The path of the module, as the user gave it. Null if the system is known by its name. */
+  readonly module: string | null;
+  /** The system's options, with their defaults. */
+  readonly options: SystemOptions;
+  /** The names of the options that were set. */
+  readonly overridden: readonly string[];
+  /** The consistency model that the system guarantees for the workload. Null if the workload has no models. */
+  readonly guarantee: string | null;
+  /** The maximum time for a healthy majority to resume serving clients after a fault. Null if the system states none. */
+  readonly failoverMs: number | null;
+  readonly timing: ElectionTiming | null;
+  /** The names of the programs that the nodes depend on. */
+  readonly dependencies: readonly string[];
+}
+
+export interface WorkloadSpec {
+  readonly name: string;
+  /** The path of the module, as the user gave it. Null if the workload is known by its name. */
+  readonly module: string | null;
+  /** The options that were set. */
+  readonly options: WorkloadOptions;
+}
+
+/** All nodes in a run: those that serve clients, and their dependencies. */
+export function machinesOf({ nodes, system }: Pick<RunSpec, 'nodes' | 'system'>): readonly string[] {
+  return [...nodes, ...system.dependencies];
+}
+
+const positive = v.pipe(v.number(), v.finite(), v.gtValue(0));
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+const strings = v.record(v.string(), v.string());
+/** Names of nodes become parts of paths. */
+const nodeName = v.pipe(v.string(), v.regex(/^\w[\w.-]*$/));
+
+const plainEntries = Object.entries<OptionDefinition>(plainOptions).map(([key, option]) => [
+  key,
+  option.default === undefined ? v.exactOptional(option.type.value) : option.type.value,
+]);
+
+/** Validates a stored spec, which may be damaged or come from a stranger. */
+export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
+  v.object({
+    ...(Object.fromEntries(plainEntries) as { [Key in 'timeLimitMs' | 'rate']: v.GenericSchema<number> }),
+    backend: v.picklist(['docker', 'sim']),
+    system: v.object({
+      name: v.string(),
+      module: v.nullable(v.string()),
+      options: strings,
+      overridden: v.array(v.string()),
+      guarantee: v.nullable(v.string()),
+      failoverMs: v.nullable(positive),
+      timing: v.nullable(v.object({ electionTimeoutMs: rangeSchema(1), heartbeatIntervalMs: positive })),
+      dependencies: v.array(nodeName),
+    }),
+    nodes: v.pipe(v.array(nodeName), v.minLength(1), v.maxLength(maxNodes)),
+    workload: v.object({ name: v.string(), module: v.nullable(v.string()), options: v.record(v.string(), positive) }),
+    nemeses: v.array(v.object({ name: v.string(), options: strings })),
+    plan: v.exactOptional(v.string()),
+    concurrency: v.pipe(count, v.minValue(1), v.maxValue(10_000)),
+    readers: count,
+    opTimeoutMs: derivedOptions.opTimeoutMs.type.value,
+    recoveryTimeoutMs: derivedOptions.recoveryTimeoutMs.type.value,
+    seed: derivedOptions.seed.type.value,
+    bug: v.nullable(v.string()),
+    latencyUs: v.nullable(v.object({ link: rangeSchema(1), sync: rangeSchema(1), read: rangeSchema(1) })),
+    watched: v.boolean(),
+    script: v.nullable(scriptSchema),
+  }),
+  v.forward(
+    v.check(({ backend, nodes }) => backend === 'docker' || nodes.join() === nodeNames(nodes.length).join()),
+    ['nodes'],
+  ),
+  v.forward(
+    v.check(({ backend, latencyUs }) => (backend === 'sim') === (latencyUs !== null)),
+    ['latencyUs'],
+  ),
+  v.forward(
+    v.check(({ backend, script }) => backend === 'sim' || script === null),
+    ['script'],
+  ),
+);

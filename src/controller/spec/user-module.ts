@@ -1,0 +1,175 @@
+import { statSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { UsageError } from '../../base/errors.ts';
+import { badOption, type ValuesOf } from '../../base/options.ts';
+import { defineNemesis, type NemesisDefinition, nemesisKindOf } from '../../nemesis/define-nemesis.ts';
+import type { NemesisKind, UserNemeses } from '../../nemesis/nemesis.ts';
+import { formatNemesis, isModule, type NemesisSpec, nemesisKinds, nemesisSpec } from '../../nemesis/spec.ts';
+import { specsOfSchedule } from '../../nemesis/written-schedule.ts';
+import { defineSystem, requireImage } from '../../system/define-system.ts';
+import { canBeSimulated, type Dependency, dependenciesOf, type SystemDefinition } from '../../system/definition.ts';
+import { recordEnvironment } from '../../system/module-environment.ts';
+import { defineWorkload } from '../../workload/define-workload.ts';
+import type { Workload, WorkloadOptions } from '../../workload/workload.ts';
+import { workloadNamed, workloads } from '../../workload/workloads.ts';
+import { inlineModule } from './command.ts';
+import { type Definitions, namedSystems } from './definitions.ts';
+import { loadModule, ownModules } from './load-module.ts';
+import type { codeOptions, NemesisChoice, WorkloadChoice } from './run-options.ts';
+
+export interface LoadedSystem {
+  /** The path of the module. Null if the system is known by its name. */
+  readonly module: string | null;
+  readonly definition: SystemDefinition;
+}
+
+export interface LoadedWorkload {
+  readonly module: string | null;
+  readonly definition: Workload;
+  readonly options: WorkloadOptions;
+}
+
+/** The options that name code, with that code. */
+export interface LoadedCode {
+  readonly system: LoadedSystem;
+  readonly workload?: LoadedWorkload;
+  readonly nemeses?: readonly NemesisSpec[];
+  readonly userNemeses?: UserNemeses;
+}
+
+/** Loads the code that options name. Throws a UsageError if a module is missing or its definition is invalid. */
+export async function loadCode({ system, workload, nemeses }: ValuesOf<typeof codeOptions>): Promise<LoadedCode> {
+  return {
+    system: await loadSystem(system),
+    ...(workload && { workload: await loadWorkload(workload) }),
+    ...(nemeses && (await loadNemeses(nemeses))),
+  };
+}
+
+export function definitionsOf({ system, workload, userNemeses }: LoadedCode): Definitions {
+  // A stored run finds a named system by itself, and must not be given the default in its place.
+  return {
+    system: system.module === null ? undefined : system.definition,
+    workload: workload?.definition,
+    userNemeses,
+  };
+}
+
+/** Looks up a system by name, or loads it from a module that contains `export default defineSystem({ ... })`. */
+export async function loadSystem(system: string | SystemDefinition = namedSystems[0].name): Promise<LoadedSystem> {
+  if (typeof system !== 'string') return preparedSystem(system, inlineModule(system), null);
+  const definition = namedSystems.find(({ name }) => name === system);
+  if (definition !== undefined) return { module: null, definition };
+  if (!isModule(system)) throw badOption('--system', system, 'raft, or the path of a module, such as ./etcd.ts');
+  recordEnvironment();
+  return preparedSystem((await loadModule('--system', system)) as SystemDefinition, system, resolve(system));
+}
+
+/**
+ * Validates a system definition and prepares it for use in runs. `name` identifies the system in error messages. `file` is the module that contains
+ * the definition, and relative paths in the definition are resolved against its folder. If `file` is null, they are resolved against the current
+ * directory.
+ */
+export async function preparedSystem(
+  given: SystemDefinition,
+  name: string,
+  file: string | null,
+): Promise<LoadedSystem> {
+  const definition = defineSystem(given);
+  const folder = file === null ? process.cwd() : dirname(file);
+  const { administration = {} } = definition;
+  const { upgradeTo } = administration;
+  const upgrade =
+    upgradeTo === undefined
+      ? {}
+      : { administration: { ...administration, upgradeTo: withFullPaths(upgradeTo, folder) } };
+  const dependencies = [...dependenciesOf(definition)].map(
+    ([dependency, described]) => [dependency, { ...described, ...filesOf(described, folder, name) }] as const,
+  );
+  const complete = {
+    ...definition,
+    ...filesOf(definition, folder, name),
+    ...upgrade,
+    ...(dependencies.length === 0 ? {} : { dependencies: Object.fromEntries(dependencies) }),
+  };
+  if (!canBeSimulated(complete)) return { module: name, definition: complete };
+  const { simulatedSystem } = await import('../../simulator/nodejs/simulated-system.ts');
+  const module = file === null ? null : { file, ownModules: await ownModules() };
+  return { module: name, definition: simulatedSystem(complete, module) };
+}
+
+/** The program and image of a system or dependency, with paths made absolute. */
+function filesOf(
+  { program, image }: Dependency,
+  folder: string,
+  module: string,
+): Pick<Dependency, 'program' | 'image'> {
+  return {
+    ...(program === undefined ? {} : { program: programAt(resolve(folder, program), module) }),
+    ...(image === undefined ? {} : { image: withFullPaths(image, folder) }),
+  };
+}
+
+function programAt(file: string, module: string): string {
+  if (statSync(file, { throwIfNoEntry: false })?.isFile() === true) return file;
+  throw new UsageError('bad-system', `program of ${module}: there is no file ${file}`, {
+    remedy: 'Correct the path, which starts at the folder of the module. If the file is compiled, compile it first.',
+  });
+}
+
+/** Loads the modules among the nemeses. Each exports either one nemesis or a schedule, which is replaced by its faults. */
+async function loadNemeses(choices: readonly NemesisChoice[]): Promise<Pick<LoadedCode, 'nemeses' | 'userNemeses'>> {
+  const nemeses: NemesisSpec[] = [];
+  const userNemeses = new Map<string, NemesisKind>();
+  for (const choice of choices) {
+    const spec = 'inject' in choice ? nemesisSpec(inlineModule(choice)) : choice;
+    if (!isModule(spec.name)) {
+      nemeses.push(spec);
+      continue;
+    }
+    const loaded = 'inject' in choice ? choice : await loadModule('--nemesis', spec.name);
+    if (Array.isArray(loaded)) {
+      if (Object.keys(spec.options).length > 0) {
+        const message = `--nemesis ${formatNemesis(spec)}: a schedule takes no options`;
+        throw new UsageError('bad-schedule', message, { remedy: 'Write them into its file.' });
+      }
+      nemeses.push(...specsOfSchedule(loaded, spec.name));
+      continue;
+    }
+    const kind = nemesisKindOf(defineNemesis(loaded as NemesisDefinition));
+    if (!('inject' in choice)) userNemeses.delete(spec.name);
+    if ([...nemesisKinds, ...userNemeses.values()].some(({ name }) => name === kind.name)) {
+      const remedy = 'Give it another name.';
+      throw new UsageError('bad-nemesis', `${spec.name}: there is another nemesis ${kind.name}`, { remedy });
+    }
+    userNemeses.set(spec.name, kind);
+    nemeses.push(spec);
+  }
+  return { nemeses, userNemeses };
+}
+
+/** Looks up a workload by name, or loads it from a module that contains `export default defineWorkload({ ... })`. */
+export async function loadWorkload({ workload, options }: WorkloadChoice): Promise<LoadedWorkload> {
+  const isPath = typeof workload === 'string';
+  if (isPath && !isModule(workload)) return { module: null, definition: workloadNamed(workload), options };
+  const definition = defineWorkload(isPath ? ((await loadModule('--workload', workload)) as Workload) : workload);
+  if (workloads.some(({ name }) => name === definition.name)) {
+    const remedy = 'Give yours another name.';
+    throw new UsageError('bad-workload', `there is a workload ${definition.name} already`, { remedy });
+  }
+  return { module: isPath ? workload : inlineModule(definition), definition, options };
+}
+
+function withFullPaths<Image extends NonNullable<SystemDefinition['image']>>(image: Image, folder: string): Image;
+function withFullPaths(image: NonNullable<SystemDefinition['image']>, folder: string): typeof image {
+  if (typeof image === 'function') return (options) => withFullPaths(requireImage(image(options)), folder);
+  if (typeof image === 'string') return image;
+  const resolved = (sources: Readonly<Record<string, string>>) =>
+    Object.fromEntries(Object.entries(sources).map(([place, source]) => [place, resolve(folder, source)]));
+  if (!('dockerfile' in image)) return 'files' in image ? { ...image, files: resolved(image.files ?? {}) } : image;
+  const { dockerfile, context } = image;
+  const inFull = { ...image, dockerfile: resolve(folder, dockerfile) };
+  if (context === undefined) return inFull;
+  if (typeof context === 'string') return { ...inFull, context: resolve(folder, context) };
+  return { ...inFull, context: resolved(context) };
+}

@@ -1,0 +1,84 @@
+import type { Range } from '../base/duration.ts';
+import type { Random } from '../base/random.ts';
+
+/** The values of a system's options, by name. */
+export type SystemOptions = Readonly<Record<string, string>>;
+
+/** Adapts the harness to a system whose internals are known. Every part is optional. Functions receive the system's options, with their defaults. */
+export interface SystemTuning {
+  /** The defaults of single runs. A system that has them gets no default plans. */
+  readonly defaults?: {
+    readonly opTimeoutMs: number;
+    readonly recoveryTimeoutMs: number;
+    readonly clientsPerNode: number;
+  };
+  /** Nemeses that default runs in Docker inject in addition to the usual ones, such as `power`. */
+  readonly dockerFaults?: (options: SystemOptions) => readonly string[];
+  /** Nemeses that a swarm must not choose with these options, such as `clock` if leases depend on clocks. */
+  readonly unsafeFaults?: (options: SystemOptions) => readonly string[];
+  /**
+   * The timeouts of a system that elects a leader. They decide how fast the system must fail over unless it sets `failoverMs`, how often a swarm
+   * injects faults, and how much machine load a run tolerates.
+   */
+  readonly timing?: (options: SystemOptions) => ElectionTiming;
+  /** Throws a UsageError if the options are invalid, or if no correct cluster could pass this run with them. */
+  readonly validate?: (options: SystemOptions, run: RunConditions) => void;
+  /** Skips the checks that only find mistakes in a definition: that clients work before the first fault, and which connections the nodes open. */
+  readonly skipSetupChecks?: true;
+  /** Bugs that `--bug` can enable, to demonstrate that a run detects them. The nodes receive the name as the option `bug`. */
+  readonly bugs?: readonly BugPreset[];
+  readonly swarm?: SwarmTuning;
+  /** Simplifications to try while shrinking. Each group lists alternative changes of the options, the simplest first. */
+  readonly simplify?: (options: SystemOptions) => readonly (readonly SystemOptions[])[];
+  /** Further default tests of `raft-chaos nightly`. */
+  readonly nightlyTests?: (options: SystemOptions) => readonly TunedTest[];
+}
+
+export interface ElectionTiming {
+  readonly electionTimeoutMs: Range;
+  readonly heartbeatIntervalMs: number;
+}
+
+export interface RunConditions {
+  readonly backend: 'docker' | 'sim';
+  /** The shortest operation timeout. */
+  readonly opTimeoutMs: number;
+  readonly recoveryTimeoutMs: number;
+  /** The highest latencies of simulated links and disk syncs. Null in Docker. */
+  readonly maxLatencyUs: { readonly link: number; readonly sync: number } | null;
+}
+
+/** A planted bug, with the defaults of runs that expose it. */
+export interface BugPreset {
+  readonly name: string;
+  readonly summary: string;
+  readonly workload: string;
+  readonly nemeses: readonly string[];
+  readonly options?: SystemOptions;
+}
+
+/** Chooses a system's options for the runs of a swarm. Options that the user gave take precedence. */
+export interface SwarmTuning {
+  /** A workload that a tenth of the runs get, because no other reaches some of the system's states. */
+  readonly favoredWorkload?: string;
+  /** Chooses the options that `timing` depends on. The harness chooses latencies that suit them. `options` has only those that the user gave. */
+  readonly drawTiming: (random: Random, options: SystemOptions) => SystemOptions;
+  readonly drawOptions: (random: Random, run: SwarmLoad) => SystemOptions;
+}
+
+/** The load and the faults of a run in a swarm. */
+export interface SwarmLoad {
+  readonly bug: string | null;
+  readonly workload: string;
+  readonly nemeses: readonly { readonly name: string; readonly options: Readonly<Record<string, string>> }[];
+  readonly operations: number;
+  /** The average number of operations that wait for the network or a disk. */
+  readonly inFlight: number;
+}
+
+export interface TunedTest {
+  readonly backend: 'docker' | 'sim';
+  readonly workload?: string;
+  readonly nemesis?: string;
+  readonly option?: SystemOptions;
+}

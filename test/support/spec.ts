@@ -1,0 +1,40 @@
+import { namedSystems } from '../../src/controller/spec/definitions.ts';
+import { type RunRequest, resolveSpec } from '../../src/controller/spec/resolve.ts';
+import type { RunSpec } from '../../src/controller/spec/run-spec.ts';
+import type { LoadedWorkload } from '../../src/controller/spec/user-module.ts';
+import { drawSpec } from '../../src/controller/swarm/draw.ts';
+import { formatNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
+import { workloadNamed } from '../../src/workload/workloads.ts';
+
+/** A request in which the system may be omitted, and the workload and the nemeses may be written as on the command line. */
+export interface TestRequest extends Omit<RunRequest, 'system' | 'workload' | 'nemeses'> {
+  readonly system?: RunRequest['system'];
+  readonly workload?: string | LoadedWorkload;
+  readonly nemeses?: readonly string[];
+}
+
+export function requestOf({ system, workload, nemeses, ...others }: TestRequest): RunRequest {
+  return {
+    ...others,
+    system: system ?? { module: null, definition: namedSystems[0] },
+    ...(typeof workload === 'object' && { workload }),
+    ...(typeof workload === 'string' && {
+      workload: { module: null, definition: workloadNamed(workload), options: {} },
+    }),
+    ...(nemeses && { nemeses: nemeses.map(parseNemesis) }),
+  };
+}
+
+export function specOf(request: TestRequest, seed: number): RunSpec {
+  return resolveSpec(requestOf(request), seed);
+}
+
+/** The spec that a swarm draws for this seed. */
+export function drawnSpecOf(request: TestRequest, seed: number): RunSpec {
+  return drawSpec(requestOf(request), seed);
+}
+
+/** The nemeses of a spec, as written on the command line. */
+export function nemesesIn({ nemeses }: RunSpec): string[] {
+  return nemeses.map(formatNemesis);
+}
